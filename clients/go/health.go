@@ -81,5 +81,11 @@ func (w *Worker) whyNotReady() string {
 	return ""
 }
 
-// heard notes for the probe how the worker's latest call has ended.
-func (w *Worker) heard(err error) { w.isCutOff.Store(errors.Is(err, ErrUnavailable)) }
+// heard notes for the probe and the next Receive how the worker's latest call has ended.
+func (w *Worker) heard(err error) {
+	isOutage := errors.Is(err, ErrUnavailable)
+	w.isCutOff.Store(isOutage)
+	if isOutage {
+		w.keeper.mayHaveEnded.Store(true)
+	}
+}

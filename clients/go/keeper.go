@@ -3,6 +3,7 @@ package ftqueue
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ftqueue/api"
@@ -14,6 +15,8 @@ type keeper struct {
 	leases map[uint64]*lease
 	// The newest held attempt of each job.
 	latest map[api.JobID]*Job
+	// Whether there was an outage since the leases were last reclaimed.
+	mayHaveEnded atomic.Bool
 }
 
 type lease struct {
@@ -82,6 +85,21 @@ func (w *Worker) renewLeases() {
 			w.keeper.each(response.Lost, func(l *lease) { l.job.stop(ErrLeaseLost) })
 		}
 	}
+}
+
+// reclaim renews all leases after an outage. If they have ended meanwhile, a Receive would get this worker's own jobs.
+func (w *Worker) reclaim() error {
+	if !w.keeper.mayHaveEnded.Swap(false) {
+		return nil
+	}
+	for part := range slices.Chunk(w.keeper.find(func(*lease) bool { return true }), maxItems) {
+		// watchCancels stops the jobs of those that are lost.
+		if _, err := w.client.API.Renew(w.receiving, api.RenewRequest{Leases: part}); err != nil {
+			w.heard(err)
+			return err
+		}
+	}
+	return nil
 }
 
 // watchCancels is quicker than a renewal, which comes after a third of a lease. Short jobs cost no call.

@@ -84,6 +84,9 @@ func (w *Worker) free() int {
 }
 
 func (w *Worker) receive(queues []string, most int, wait time.Duration) ([]api.Item, error) {
+	if err := w.reclaim(); err != nil {
+		return nil, err
+	}
 	count, acks := min(len(queues), maxQueues), w.acks.take(false)
 	request := api.ReceiveRequest{Queues: queues[:count], MaxItems: uint32(most), Wait: &wait, Worker: w.config.Name, Acks: commitOf(acks).Acks}
 	if len(acks) > 0 || count < len(queues) {

@@ -75,6 +75,7 @@ impl Worker {
         attempt: Arc<Attempt>,
     ) -> Option<(Job, Asked)> {
         let Shared { pace, cancellations, committer, is_stopping, .. } = &*attempt.shared;
+        let _holding = self.held.hold(item.lease);
         // A task of its own: a panic fails this item alone.
         let (mut job, place) = (JoinSet::new(), Place::default());
         job.spawn(place.watch(running));
@@ -144,7 +145,8 @@ impl Worker {
     /// Acks a job, and gives the next one if that can start at once.
     async fn ack(&self, item: &Job, shared: &Shared) -> Option<(Job, Asked)> {
         let is_wary = || shared.is_wary.load(Ordering::Relaxed);
-        let receives = !shared.is_stopping.load(Ordering::Relaxed) && !is_wary();
+        let is_stopping = shared.is_stopping.load(Ordering::Relaxed);
+        let receives = !is_stopping && !is_wary() && !self.held.may_have_ended();
         let turn = receives.then(|| shared.pace.turn_now());
         let Some(turn) = turn.filter(|turn| !turn.queues.is_empty()) else {
             if self.settle(item).await {

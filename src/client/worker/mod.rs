@@ -5,6 +5,7 @@ mod cancellations;
 mod finish;
 mod flow;
 mod handlers;
+mod held;
 mod leases;
 mod name;
 mod pace;
@@ -32,6 +33,7 @@ use self::cancellations::Cancellations;
 use self::finish::Ending;
 pub(crate) use self::flow::BATCH;
 pub use self::flow::{Batch, Flow, InvalidBatch, Joined, SignalValue, Spawn, TimedOut};
+use self::held::Held;
 use self::leases::Asked;
 use self::pace::{Pace, Turn};
 pub(crate) use self::results::LABEL;
@@ -96,6 +98,7 @@ pub struct Worker {
     defaults: Defaults,
     tell: Option<Tell>,
     is_forced: watch::Sender<bool>,
+    held: Arc<Held>,
 }
 
 /// The release whose behaviour a [`Worker`] follows where releases differ.
@@ -128,6 +131,7 @@ impl Worker {
             defaults: Defaults::V0_5,
             tell: None,
             is_forced: watch::Sender::new(false),
+            held: Arc::default(),
         }
     }
 
@@ -482,7 +486,11 @@ impl Worker {
             // A call that waits for items also tries to connect for that long, and a wrong setting would show late.
             options = options.wait(Duration::ZERO);
         }
-        match self.receive(turn, options).await {
+        let receiving = async {
+            self.held.reclaim(&self.client).await?;
+            self.receive(turn, options).await
+        };
+        match receiving.await {
             Ok(received) => {
                 *was_answered = true;
                 Ok(received.jobs)
@@ -512,6 +520,9 @@ impl Worker {
     }
 
     fn tell(&self, trouble: Trouble<'_>) {
+        if matches!(trouble, Trouble::Failed(error) if error.is_temporary()) {
+            self.held.note_failure();
+        }
         match (&self.tell, trouble) {
             (Some(tell), _) => tell(trouble),
             (None, Trouble::Postponed { .. } | Trouble::Declared(_)) => tracing::info!("{trouble}"),
@@ -537,6 +548,7 @@ impl fmt::Debug for Worker {
             defaults,
             tell: _,
             is_forced: _,
+            held: _,
         } = self;
         f.debug_struct("Worker")
             .field("client", client)

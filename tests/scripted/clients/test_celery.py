@@ -356,6 +356,21 @@ def test_the_tasks_of_a_stopped_main_process_go_back(site):
     site.wait_until(ready=1)
 
 
+def test_a_worker_that_was_cut_off_for_a_whole_lease_does_not_take_its_own_task_again(site):
+    proxies = site.cleanup.enter_context(contextlib.closing(Proxies(site.replicas.endpoints[:1])))
+    site.broker = f"ftqueue://{proxies.endpoints}/{site.name}"
+    site.configure(broker_transport_options={})
+    worker = site.worker()
+    site.send("note", "slow", 600)
+    wait_for("the start", lambda: worker.said("started"))
+    with proxies[0].cut():
+        site.wait_until(ready=1)
+        # Otherwise the usual renewal could win the race by luck.
+        os.kill(worker.process.pid, signal.SIGSTOP)
+    site.wait_until(leased=1)
+    assert [item["attempts"] for item in site.items()] == [1]
+
+
 def test_a_worker_replaces_an_agent_that_dies(site):
     worker = site.worker()
     agent_of(worker).kill()

@@ -1,4 +1,4 @@
-"""Stands between a worker and its replica, to see its requests, hold back its tracebacks and lose its responses.
+"""Stands between a worker and its replica, to see its requests, hold some back, lose its responses and cut it off.
 
 Rust speaks gRPC. The others send plain protobuf or JSON, Python over HTTP/1.1.
 """
@@ -8,7 +8,7 @@ import http.client
 import socket
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import partial
 from io import BufferedReader
 from typing import Any, NamedTuple, Self
@@ -56,6 +56,12 @@ def spawn(function: Callable[..., object], *arguments: object) -> None:
     threading.Thread(target=run, daemon=True).start()
 
 
+def close(sockets: list[socket.socket]) -> None:
+    for each in sockets:
+        with contextlib.suppress(OSError), each:
+            each.shutdown(socket.SHUT_RDWR)
+
+
 class Proxy:
     def __init__(self, replica: str) -> None:
         # While it is clear, no AddTracebacks reaches the replica.
@@ -65,6 +71,9 @@ class Proxy:
         self.is_old = False
         # The next response with these bytes is lost, together with its connection.
         self.loses: list[bytes] = []
+        # These calls take so many seconds to reach the replica.
+        self.delays: dict[str, float] = {}
+        self._is_cut = False
         self._calls: list[Call] = []
         host, port = replica.split(":")
         self._replica = (host, int(port))
@@ -78,9 +87,14 @@ class Proxy:
 
     def __exit__(self, *_: object) -> None:
         self.passes.set()
-        for each in self._sockets:
-            with contextlib.suppress(OSError), each:
-                each.shutdown(socket.SHUT_RDWR)
+        close(self._sockets)
+
+    @contextlib.contextmanager
+    def cut(self) -> Iterator[None]:
+        self._is_cut = True
+        close(self._sockets[1:])
+        yield
+        self._is_cut = False
 
     def requests(self, name: str) -> list[Any]:
         return [call.request() for call in self._calls if call.name == name]
@@ -91,9 +105,12 @@ class Proxy:
     def _accept(self) -> None:
         while True:
             ends = self._listener.accept()[0], socket.create_connection(self._replica)
-            self._sockets += ends
             for end in ends:
                 end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            self._sockets += ends
+            if self._is_cut:
+                close(list(ends))
+                continue
             spawn(self._pass_requests, *ends)
             spawn(self._pass_responses, *ends)
 
@@ -149,8 +166,11 @@ class Proxy:
         return path.replace("AddTracebacks", "Unknown") if self.is_old else path
 
     def _pass(self, path: str, content_type: str, body: bytes, send: Callable[[], None]) -> None:
-        self._calls.append(Call(path.rpartition("/")[2], time.monotonic(), content_type, body))
-        if path.endswith("/AddTracebacks"):
+        name = path.rpartition("/")[2]
+        self._calls.append(Call(name, time.monotonic(), content_type, body))
+        if name == "AddTracebacks":
             spawn(lambda: self.passes.wait() and send())
+        elif delay := self.delays.get(name):
+            spawn(lambda: time.sleep(delay) or send())
         else:
             send()

@@ -1,6 +1,6 @@
-"""Jobs that would otherwise never run, with nobody told."""
+"""Jobs that would otherwise run twice or never, with nobody told."""
 
-from bench import only
+from bench import QUEUE, only
 
 
 def test_a_job_whose_response_is_lost_runs_at_once_and_loses_no_attempt(bench, proxy):
@@ -16,6 +16,24 @@ def test_a_job_whose_response_is_lost_runs_at_once_and_loses_no_attempt(bench, p
     bench.open()
     assert bench.until_settled() == []
     assert [(note.id, note.attempt) for note in bench.notes("begin")] == [(held, 1), (id, 1)]
+
+
+def test_a_worker_that_was_cut_off_for_a_whole_lease_does_not_take_its_own_jobs_again(bench, proxy):
+    [running] = bench.send("hold")
+    [finished] = bench.send("sleep", seconds=10)
+    bench.start(ftqueue_endpoints=proxy.endpoint)
+    bench.until("both run", lambda: len(bench.begun()) == 2)
+    with proxy.cut():
+        bench.until("both leases have ended", lambda: bench.client.get_queue(QUEUE).ready == 2)
+        assert bench.done() == [finished]
+        # A Receive that does not wait for these would overtake them.
+        proxy.delays = {"Renew": 1.2, "Ack": 1.2}
+    [later] = bench.send("sleep")
+    bench.until("the worker takes jobs again", lambda: later in bench.done())
+
+    bench.open()
+    assert bench.until_settled() == []
+    assert sorted(bench.notes("begin")) == [("begin", id, 1) for id in (running, finished, later)]
 
 
 @only("supervisor", "python", "go", "typescript")

@@ -22,10 +22,11 @@ const watchdog = new Watchdog(client);
 const condition: Condition = {};
 let hasStarted = false;
 let isCutOff = false;
+let wasCutOff = false;
 let isEnding = false;
 let receiving: Promise<void> | undefined;
 
-/** Notes for the probe how a call has ended. */
+/** Notes for the probe and the next Receive how a call has ended. */
 async function heard<T>(call: Promise<T>): Promise<T> {
   try {
     const response = await call;
@@ -33,6 +34,7 @@ async function heard<T>(call: Promise<T>): Promise<T> {
     return response;
   } catch (error) {
     isCutOff = isOutage(error) && !lacksPlace(error, "waits");
+    wasCutOff ||= isCutOff;
     throw error;
   }
 }
@@ -54,7 +56,14 @@ function stop(leases: bigint[], why: "lost" | "cancelled"): void {
   if (known.length) report({ stop: known, why });
 }
 
+/** If the leases have ended in an outage, a Receive would get this worker's own jobs. The checks find those that are lost. */
+async function reclaim(): Promise<void> {
+  wasCutOff = false;
+  for (const leases of chunks([...held.keys()], MAX_JOBS)) await heard(client.call("Renew", { leases }));
+}
+
 async function receive(request: ReceiveRequest): Promise<ReceiveResponse> {
+  if (wasCutOff) await reclaim();
   const asked = performance.now();
   // The first does not wait, so that the probe soon shows that a replica answers.
   const response = await heard(client.call("Receive", hasStarted ? request : { ...request, wait: 0 }));

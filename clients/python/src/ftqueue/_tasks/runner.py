@@ -52,6 +52,9 @@ class Runner:
     def free(self) -> int:
         return self._host.slots() - len(self._jobs)
 
+    def leases(self) -> list[int]:
+        return list(self._jobs)
+
     def attempts(self, item: Item) -> bool:
         """Whether an attempt at this item is in progress, perhaps under an earlier lease."""
         return (item.queue, item.id) in self._in_host

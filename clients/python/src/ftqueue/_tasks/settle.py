@@ -58,8 +58,8 @@ class Settler:
         self._results = Together(self._commit_results)
         # Set once the worker has no Receive in flight, and makes no more.
         self.receives_ended = asyncio.Event()
-        # Whether the last call got no answer.
-        self.is_cut_off = False
+        # Whether the last call got no answer, and whether any has since the worker last renewed all leases.
+        self.is_cut_off = self.was_cut_off = False
         # By lease, the jobs that wait for space: the item's queue, and the queues whose jobs can free some.
         self.waiting: dict[int, tuple[str, list[str]]] = {}
 
@@ -75,6 +75,7 @@ class Settler:
                 return result
             except Error as error:
                 self.is_cut_off = isinstance(error, Unavailable)
+                self.was_cut_off |= self.is_cut_off
                 if not error.temporary:
                     raise
                 if isinstance(error, Full):

@@ -309,6 +309,10 @@ class Worker:
                 await self._runner.changed.wait()
 
     async def _receive(self, queues: list[str], free: int) -> list[Item]:
+        if self._settler.was_cut_off:
+            # If the leases have ended meanwhile, a Receive would get this worker's own jobs.
+            self._settler.was_cut_off = False
+            await self._client.renew(self._runner.leases())
         if self._options.get("queues") is None:
             self._queues.append(self._queues.pop(0))
         parts = [queues[at : at + _MAX_QUEUES] for at in range(0, len(queues), _MAX_QUEUES)]

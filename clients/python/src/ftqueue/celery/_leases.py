@@ -26,8 +26,8 @@ _LINGER = 0.005
 # Seconds that a Receive waits until half of the prefetch count is free. A call costs more than a short task.
 _GATHER = 0.003
 _WARN_EVERY = 10
-# Seconds that a Receive waits for items.
-_WAIT = 20
+# Seconds that a Receive waits for items. In an outage it must give up, with its timeout, before a default lease ends.
+_WAIT = 8
 # The wait and the longest lease of a no-ack consumer. Its Receive outlasts a cancelled consumer by that long, and a
 # control command whose Receive got no answer is late by that much.
 _NO_ACK = 5
@@ -96,6 +96,7 @@ class Leases:
         self._sending: set[int] = set()
         # The calls of Receive in flight that carry acks. They do not wait, and another Receive follows each.
         self._receives_with_acks = 0
+        self._has_failed = False
         self._warned = -math.inf
         self._cancellations = Cancellations(broker.client, self._watched, self._were_cancelled, self._were_lost)
         for loop in (self._renew_until_stopped, self._report_until_stopped):
@@ -188,6 +189,7 @@ class Leases:
                 self._sending.update(acks)
                 self._receives_with_acks += bool(acks)
             try:
+                self._reclaim()
                 # With acks it does not wait, so that they are confirmed at once.
                 items = self._broker.client.receive(
                     queues,
@@ -212,6 +214,14 @@ class Leases:
                 self._deliver(self._hold(items))
                 if pause and 0 < len(items) < capacity:
                     self._stopped.wait(pause)
+
+    def _reclaim(self) -> None:
+        """If the leases have ended in an outage, a Receive would get this consumer's own items."""
+        if self._has_failed:
+            with self._lock:
+                leases = (self._held.keys() | self._ended.keys()) - self._lost
+            self._broker.client.renew(leases)
+            self._has_failed = False
 
     def _ranking(self) -> list[str]:
         """The queues from first to last. None if they take turns."""
@@ -323,6 +333,7 @@ class Leases:
                 self._ended.pop(lease, None)
 
     def _failed(self, what: str, error: Exception) -> None:
+        self._has_failed = True
         if time.monotonic() > self._warned + _WARN_EVERY and not self._stopped.is_set():
             self._warned = time.monotonic()
             self._tell(f"{what}, trying again: {error}")
