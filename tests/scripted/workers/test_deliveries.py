@@ -36,6 +36,24 @@ def test_a_worker_that_was_cut_off_for_a_whole_lease_does_not_take_its_own_jobs_
     assert sorted(bench.notes("begin")) == [("begin", id, 1) for id in (running, finished, later)]
 
 
+def test_a_worker_that_had_no_free_slot_in_an_outage_does_not_take_its_own_jobs_again(bench, proxy):
+    bench.set(lease=30)
+    [running] = bench.send("hold")
+    [finished] = bench.send("sleep", seconds=36)
+    bench.start(ftqueue_endpoints=proxy.endpoint, concurrency=2)
+    bench.until("both run", lambda: len(bench.begun()) == 2)
+    with proxy.cut():
+        bench.until("a slot is free", bench.done)
+        bench.until("both leases have ended", lambda: bench.client.get_queue(QUEUE).leased == 0)
+        proxy.delays = {"Renew": 1.2}
+    [later] = bench.send("sleep")
+    bench.until("the worker takes jobs again", lambda: later in bench.done())
+
+    bench.open()
+    assert bench.until_settled() == []
+    assert sorted(bench.notes("begin")) == [("begin", id, 1) for id in (running, finished, later)]
+
+
 @only("supervisor", "python", "go", "typescript")
 def test_a_worker_says_that_a_job_cannot_send_itself_again_while_its_key_is_kept(bench):
     bench.set(keep_keys=3600)

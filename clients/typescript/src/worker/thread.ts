@@ -63,7 +63,11 @@ async function reclaim(): Promise<void> {
 }
 
 async function receive(request: ReceiveRequest): Promise<ReceiveResponse> {
-  if (wasCutOff) await reclaim();
+  if (wasCutOff) {
+    await reclaim();
+    // The renewal can outlast the start of a shutdown.
+    if (isEnding || condition.isStopping) request.wait = 0;
+  }
   const asked = performance.now();
   // The first does not wait, so that the probe soon shows that a replica answers.
   const response = await heard(client.call("Receive", hasStarted ? request : { ...request, wait: 0 }));

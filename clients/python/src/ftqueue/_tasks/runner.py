@@ -52,8 +52,8 @@ class Runner:
     def free(self) -> int:
         return self._host.slots() - len(self._jobs)
 
-    def leases(self) -> list[int]:
-        return list(self._jobs)
+    def items(self) -> list[Item]:
+        return [job.item for job, _ in self._jobs.values()]
 
     def attempts(self, item: Item) -> bool:
         """Whether an attempt at this item is in progress, perhaps under an earlier lease."""

@@ -308,11 +308,16 @@ class Worker:
             async with asyncio.timeout(timeout):
                 await self._runner.changed.wait()
 
-    async def _receive(self, queues: list[str], free: int) -> list[Item]:
-        if self._settler.was_cut_off:
-            # If the leases have ended meanwhile, a Receive would get this worker's own jobs.
+    async def _reclaim(self) -> None:
+        """If the leases have ended in an outage, a Receive would get this worker's own jobs."""
+        # While all slots are taken, only the keeper would notice an outage.
+        held, silence = self._runner.items(), time.monotonic() - self._asked
+        if self._settler.was_cut_off or any(silence > item.time_left / 2 for item in held):
             self._settler.was_cut_off = False
-            await self._client.renew(self._runner.leases())
+            await self._client.renew(held)
+
+    async def _receive(self, queues: list[str], free: int) -> list[Item]:
+        await self._reclaim()
         if self._options.get("queues") is None:
             self._queues.append(self._queues.pop(0))
         parts = [queues[at : at + _MAX_QUEUES] for at in range(0, len(queues), _MAX_QUEUES)]

@@ -12,7 +12,7 @@ from kombu.exceptions import OperationalError
 
 from .._cancellations import Cancellations
 from .._renewer import is_stopped
-from ..errors import Error
+from ..errors import Error, Unavailable
 from ..values import Item
 from ._broker import Broker, Fate, Unreachable
 
@@ -96,7 +96,7 @@ class Leases:
         self._sending: set[int] = set()
         # The calls of Receive in flight that carry acks. They do not wait, and another Receive follows each.
         self._receives_with_acks = 0
-        self._has_failed = False
+        self._was_cut_off = False
         self._warned = -math.inf
         self._cancellations = Cancellations(broker.client, self._watched, self._were_cancelled, self._were_lost)
         for loop in (self._renew_until_stopped, self._report_until_stopped):
@@ -190,6 +190,9 @@ class Leases:
                 self._receives_with_acks += bool(acks)
             try:
                 self._reclaim()
+                # The renewal can outlast `close`.
+                if self._stopped.is_set():
+                    return
                 # With acks it does not wait, so that they are confirmed at once.
                 items = self._broker.client.receive(
                     queues,
@@ -217,11 +220,11 @@ class Leases:
 
     def _reclaim(self) -> None:
         """If the leases have ended in an outage, a Receive would get this consumer's own items."""
-        if self._has_failed:
+        if self._was_cut_off:
             with self._lock:
                 leases = (self._held.keys() | self._ended.keys()) - self._lost
             self._broker.client.renew(leases)
-            self._has_failed = False
+            self._was_cut_off = False
 
     def _ranking(self) -> list[str]:
         """The queues from first to last. None if they take turns."""
@@ -333,7 +336,7 @@ class Leases:
                 self._ended.pop(lease, None)
 
     def _failed(self, what: str, error: Exception) -> None:
-        self._has_failed = True
+        self._was_cut_off |= isinstance(error, Unavailable)
         if time.monotonic() > self._warned + _WARN_EVERY and not self._stopped.is_set():
             self._warned = time.monotonic()
             self._tell(f"{what}, trying again: {error}")
