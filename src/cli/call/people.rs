@@ -113,16 +113,18 @@ fn destroyed(queue: QueueId, held: Answered<u64>, answered: &Answered) -> String
 }
 
 /// What to do if a replica runs, but the handshake with it fails.
-const CHECK_TLS: &str = "check --tls-ca, --tls-name and --endpoints";
-
-fn is_about_tls(why: &str) -> bool {
-    why.contains(" TLS") || why.contains(" certificate ")
+fn tls_hint(why: &str) -> Option<&'static str> {
+    if why.contains("its certificate has expired") {
+        return Some("renew the replica's certificate, such as with `ftqueue certs DIR --renew`");
+    }
+    let is_about_tls = why.contains(" TLS") || why.contains(" certificate ");
+    is_about_tls.then_some("check --tls-ca, --tls-name and --endpoints")
 }
 
 /// No replica was reached, for this reason, and the call goes on.
 pub(crate) fn still_trying(why: &str, client: &Client) -> String {
-    let hint = if is_about_tls(why) {
-        CHECK_TLS
+    let hint = if let Some(hint) = tls_hint(why) {
+        hint
     } else if client.endpoints().any(is_dev_cluster) {
         "is the cluster running? `ftqueue cluster` starts one"
     } else {
@@ -200,11 +202,9 @@ pub(crate) fn explain(
         }
         Outcome::Unknown => unknown.to_owned(),
     };
-    let hint = match cause {
-        FailureCause::NotConnected if is_about_tls(&failure.message) => {
-            format!("\n  try      {CHECK_TLS}")
-        }
-        FailureCause::NotConnected => format!("\n  try      {}", how_to_reach(client)),
+    let hint = match (cause, tls_hint(&failure.message)) {
+        (FailureCause::NotConnected, Some(hint)) => format!("\n  try      {hint}"),
+        (FailureCause::NotConnected, None) => format!("\n  try      {}", how_to_reach(client)),
         _ => String::new(),
     };
     format!("{op} failed: {message}\n  reason   {reason}{code}{from}\n  outcome  {outcome}{hint}")

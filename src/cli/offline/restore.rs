@@ -131,6 +131,10 @@ pub(crate) fn run(arguments: &RestoreArguments) -> io::Result<Exit> {
             }
             // Replicas whose list has a gap wait to be added, and a replaced machine leaves one.
             writeln!(out, "ids      must count from 0 without a gap, here and in --cluster")?;
+            writeln!(
+                out,
+                "keep     the cluster key, TLS and callers: without them, anybody can call"
+            )?;
             let in_environment = std::env::var_os("FTQUEUE_CLUSTER").is_some();
             let next = if in_environment { settings_lines } else { serve_line };
             writeln!(out, "next     {}", next(arguments))?;

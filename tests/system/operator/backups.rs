@@ -457,6 +457,7 @@ async fn a_restore_takes_a_whole_backup_an_empty_folder_and_another_name() {
     let serve = format!(" serve --id 2 --cluster-name {NEW_NAME} --data {at} --cluster 0=");
     assert!(next.starts_with("next ") && next.contains(&serve), "{}", ran.out);
     assert!(ran.out.contains("from 0 without a gap"), "{}", ran.out);
+    assert!(ran.out.contains("the cluster key, TLS and callers"), "{}", ran.out);
 
     // In a container the settings are in the environment, and no such line starts a replica.
     let at = directory.path().join("contained");

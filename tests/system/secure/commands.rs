@@ -119,6 +119,8 @@ async fn an_expired_certificate_only_warns() {
     let warning = "replica.pem: the certificate has expired";
     until("a warning", || cluster.replicas[0].log().contains(warning)).await;
     assert!(site.run(&cluster, "admin", &["health"]).err.contains("its certificate has expired"));
+    let advice = site.run(&cluster, "admin", &["queues", "--timeout", "3s"]).err;
+    assert!(advice.contains("--renew") && !advice.contains("--tls-ca"), "{advice}");
     let status = site.run(&cluster, "admin", &["status"]).out;
     let first = status.split("\n\n").next().unwrap().replace('\n', " ");
     assert!(first.contains("its certificate has expired") && !status.contains("Start"), "{status}");

@@ -51,8 +51,17 @@ pub(super) fn diagnose(answers: &[Answer]) -> Finding {
 fn may_hang(answers: &[Answer]) -> Option<String> {
     // With TLS, the time is up before there is a connection.
     let is_late = |why: &String| why.ends_with(" in time");
-    let (at, _) = answers.iter().find(|(_, it)| it.as_ref().is_err_and(is_late))?;
-    Some(format!("{at} times out, so its process may hang. If it still runs, kill it first."))
+    let late = answers.iter().filter(|(_, it)| it.as_ref().is_err_and(is_late));
+    match &*Vec::from_iter(late.map(|(at, _)| &**at)) {
+        [] => None,
+        [at] => Some(format!(
+            "{at} times out, so its process may hang. If it still runs, kill it first."
+        )),
+        all => Some(format!(
+            "{} time out, so their processes may hang. First kill those that still run.",
+            all.join(" and ")
+        )),
+    }
 }
 
 /// Lists can differ on purpose, as behind NAT. So this only speaks of the list and the address of a replica that does not get in.

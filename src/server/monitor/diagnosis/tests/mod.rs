@@ -97,6 +97,9 @@ fn a_replica_that_times_out_may_have_to_be_killed_first() {
             assert_eq!(verdict(&answers).ends_with(hint), has_hint, "{words}: {why}");
         }
     }
+    let mut answers = cluster("down down ok");
+    answers[..2].iter_mut().for_each(|it| it.1 = Err("no answer in time".to_owned()));
+    assert!(verdict(&answers).contains("127.0.0.1:7001 and 127.0.0.1:7002 time out"));
 }
 
 #[test]
