@@ -122,6 +122,7 @@ pub(crate) async fn serve(
     if gate.asks_who() {
         replica.log_changes_by(log_change);
     }
+    let grace = monitor.grace();
     let monitor = monitor::Service::new(
         monitor,
         replica.clone(),
@@ -140,7 +141,7 @@ pub(crate) async fn serve(
     );
     let admin = FtQueueAdminServer::new(admin);
     let executor = || executor::Executor::new(replica.clone(), gate.clone());
-    let queues = queues::bounded(queues::QueuesService::new(executor(), &capacity));
+    let queues = queues::bounded(queues::QueuesService::new(executor(), grace, &capacity));
     let queue = FtQueueServer::new(integers::Service::new(executor()));
     let routes = Routes::default()
         .add_service(queue.max_decoding_message_size(MAX_REQUEST))

@@ -5,6 +5,7 @@
 //! watch      once a second: takes what happened to items, and updates the tables below
 //! traffic    rates, by queue
 //! askers     which worker asked for which queue, and when
+//! grace      the queues whose workers fell silent together
 //! history    half an hour of values
 //! tracks     the queues that have a history
 //! pace       how long attempts take under a rate, for a queue's demand
@@ -27,6 +28,7 @@ mod bursts;
 mod deaths;
 pub(crate) mod diagnosis;
 mod events;
+mod grace;
 mod history;
 mod holder;
 mod letters;
@@ -50,6 +52,7 @@ use std::time::Duration;
 use tokio::sync::{Mutex, OwnedMutexGuard};
 use tokio::time::{MissedTickBehavior, interval};
 
+pub(crate) use self::grace::Grace;
 pub(crate) use self::history::Slowest;
 pub(crate) use self::own_status::{has_differed, own_status, own_usage};
 pub(crate) use self::resources::{LARGEST, list_resources};
@@ -63,12 +66,21 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 
 /// Watches a replica. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Monitor(Arc<Mutex<Watch>>);
+pub(crate) struct Monitor {
+    watch: Arc<Mutex<Watch>>,
+    grace: Grace,
+}
 
 impl Monitor {
     /// A history gets a value after each `step` seconds.
     pub(crate) fn new(replica: Handle, slowest: Slowest, cluster: String, step: u32) -> Self {
-        Self(Arc::new(Mutex::new(Watch::new(replica, slowest, cluster, step))))
+        let watch = Watch::new(replica, slowest, cluster, step);
+        Self { grace: watch.grace.clone(), watch: Arc::new(Mutex::new(watch)) }
+    }
+
+    /// What each `Receive` consults. It does not take turns with the readers.
+    pub(crate) fn grace(&self) -> Grace {
+        self.grace.clone()
     }
 
     /// Watches until the replica stops.
@@ -77,7 +89,7 @@ impl Monitor {
         seconds.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             seconds.tick().await;
-            if self.0.lock().await.tick().await.is_err() {
+            if self.watch.lock().await.tick().await.is_err() {
                 return;
             }
         }
@@ -88,7 +100,7 @@ impl Monitor {
     /// # Errors
     /// If the replica stops.
     pub(crate) async fn look(&self) -> Result<OwnedMutexGuard<Watch>, Refusal> {
-        let mut watch = Arc::clone(&self.0).lock_owned().await;
+        let mut watch = Arc::clone(&self.watch).lock_owned().await;
         // In a task, because a caller that gives up must not take the replica's counts with it.
         let caught_up = tokio::spawn(async move { watch.catch_up().await.map(|()| watch) });
         match caught_up.await {

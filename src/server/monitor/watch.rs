@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use super::askers::Askers;
 use super::deaths::{RecentDeaths, Searched};
 use super::events::Events;
+use super::grace::Grace;
 use super::history::{History, Point, Slowest};
 use super::replicas::Replicas;
 use super::tracks::{MOST_TRACKS, Tracks};
@@ -27,6 +28,7 @@ pub(crate) struct Watch {
     pub(super) serves_since: Option<Instant>,
     pub(super) traffic: Traffic,
     pub(super) askers: Askers,
+    pub(super) grace: Grace,
     /// Of all queues together.
     pub(super) history: History,
     pub(super) tracks: Tracks,
@@ -52,6 +54,7 @@ impl Watch {
             serves_since: None,
             traffic: Traffic::new(Instant::now()),
             askers: Askers::default(),
+            grace: Grace::default(),
             history: History::default(),
             tracks: Tracks::default(),
             replicas: Replicas::default(),
@@ -108,6 +111,7 @@ impl Watch {
         self.serves_since = serves.then(|| self.serves_since.unwrap_or(now));
         self.traffic.add(&activity);
         self.askers.add(&activity, now);
+        self.grace.add(&activity, &self.askers, now);
         self.tracks.add(&activity, now);
         Ok(())
     }

@@ -1,5 +1,7 @@
 """Jobs that would otherwise run twice or never, with nobody told."""
 
+import time
+
 from bench import QUEUE, only
 
 
@@ -34,6 +36,21 @@ def test_a_worker_that_was_cut_off_for_a_whole_lease_does_not_take_its_own_jobs_
     bench.open()
     assert bench.until_settled() == []
     assert sorted(bench.notes("begin")) == [("begin", id, 1) for id in (running, finished, later)]
+
+
+def test_the_first_worker_that_is_back_after_an_outage_leaves_time_for_the_others(bench, proxy):
+    bench.set(lease=30)
+    [finished] = bench.send("sleep")
+    [item] = bench.client.receive(QUEUE, worker="other")
+    bench.until("its lease has ended", lambda: bench.client.get_queue(QUEUE).ready == 1)
+    [later] = bench.send("sleep")
+    bench.start(ftqueue_endpoints=proxy.endpoint)
+    bench.until("the worker asks for jobs", lambda: [it for it in proxy.requests("Receive") if QUEUE in it.queues])
+    # The other worker's client can pause for this long.
+    time.sleep(1)
+    assert (item.id, bench.client.ack([item])) == (finished, [])
+    assert bench.until_settled() == []
+    assert bench.begun() == [later]
 
 
 def test_a_worker_that_had_no_free_slot_in_an_outage_does_not_take_its_own_jobs_again(bench, proxy):

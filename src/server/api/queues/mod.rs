@@ -56,18 +56,25 @@ use crate::net::proto::{
     UnsubscribeRequest, UnsubscribeResponse,
 };
 use crate::server::callers::Right;
+use crate::server::monitor::Grace;
 
 /// The service of one replica.
 pub(super) struct QueuesService {
     executor: Executor,
+    grace: Grace,
     answers: LongAnswers,
     tracebacks: tracebacks::Allowance,
 }
 
 impl QueuesService {
     /// A service that has its operations executed by `executor`.
-    pub(super) fn new(executor: Executor, capacity: &Capacity) -> Self {
-        Self { executor, answers: LongAnswers::new(capacity), tracebacks: Default::default() }
+    pub(super) fn new(executor: Executor, grace: Grace, capacity: &Capacity) -> Self {
+        Self {
+            executor,
+            grace,
+            answers: LongAnswers::new(capacity),
+            tracebacks: Default::default(),
+        }
     }
 
     async fn execute(&self, call: Call, check: Check, work: JobOp) -> Result<Answered, Status> {

@@ -1,6 +1,7 @@
 //! The call `Receive`.
 
 use std::num::NonZeroU64;
+use std::time::Instant;
 
 use tonic::{Request, Response, Status};
 
@@ -58,7 +59,16 @@ impl QueuesService {
         let lease = check.lease(lease_duration);
         let time = if keep_first_time { times::now() } else { 0 };
         let extras = ReceiveExtras { runs, time, ..check.extras(acks, worker) };
+        // A person's or a script's receive has no name, and does not come back with others.
+        let grace = extras.worker.as_ref().map(|_| self.grace.left_for(&queues, Instant::now()));
         let work = JobOp::Receive { queues, most, lease, extras };
+        if let Some(grace) = grace.filter(|it| !it.is_zero()) {
+            // The call must still succeed in time.
+            let pause = grace.min(call.timeout * 3 / 4);
+            Box::pin(tokio::time::sleep(pause)).await;
+            call.timeout -= pause;
+            call.wait.iter_mut().for_each(|it| it.most = it.most.saturating_sub(pause));
+        }
         if !unanswered.is_empty() {
             std::mem::take(&mut check).finish().map_err(Failure::Invalid)?;
             self.executor.require(&call, work.clone().into())?;
