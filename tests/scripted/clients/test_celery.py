@@ -87,6 +87,27 @@ def test_a_prefetched_task_that_is_cancelled_does_not_start_until_it_is_retried(
     assert worker.said("logged") == [f"job {id} of queue '{site.queue}' was cancelled" for id in (prefetched, slow)]
 
 
+def test_a_prefetched_task_that_another_worker_has_done_in_an_outage_does_not_start(site):
+    proxies = site.cleanup.enter_context(contextlib.closing(Proxies(site.replicas.endpoints[:1])))
+    site.broker = f"ftqueue://{proxies.endpoints}/{site.name}"
+    site.configure(task_reject_on_worker_lost=True)
+    worker = site.worker(LOG_FTQUEUE="1")
+    slow = site.send("note", "slow", 600)
+    site.send("note", "prefetched")
+    wait_for("the start", lambda: worker.said("started"))
+    site.wait_until(leased=2)
+    with ftqueue.Client(site.replicas.endpoints) as other:
+        with proxies[0].cut():
+            site.wait_until(ready=2)
+            prefetched = max(other.receive(site.queue, max_items=2, lease=3600), key=lambda item: item.id)
+            other.ack([prefetched])
+        wait_for("the loss", lambda: any(f"job {prefetched.id} of" in line for line in worker.said("logged")))
+    site.send("note", "last")
+    site.app.control.revoke(slow.id, terminate=True)
+    wait_for("the last task", lambda: "last" in worker.said("finished"))
+    assert worker.said("started") == ["slow", "last"]
+
+
 def test_a_prefetched_task_that_goes_back_spends_no_rate(site):
     worker = site.worker()
     site.send("note", "slow", 2 * LEASE)

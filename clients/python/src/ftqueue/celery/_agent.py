@@ -27,7 +27,7 @@ from .._plain import child
 from ._broker import Refused, Unreachable
 from ._declarations import Accepted
 from ._frames import frame, read
-from ._leases import Cancelled, Delivery
+from ._leases import Cancelled, Delivery, Lost
 from ._options import Options
 from ._service import Service
 from ._warnings import warn
@@ -147,10 +147,10 @@ class Line:
         except OSError as error:
             raise Unreachable(_ENDED) from error
 
-    def next(self) -> Delivery | Cancelled | Accepted | None:
+    def next(self) -> Delivery | Cancelled | Lost | Accepted | None:
         """Reads one message. A warning is logged."""
         try:
-            message: Delivery | Cancelled | Accepted | Refused | str = read(self.stream)
+            message: Delivery | Cancelled | Lost | Accepted | Refused | str = read(self.stream)
         except (OSError, EOFError) as error:
             raise Unreachable(_ENDED) from error
         if isinstance(message, str):

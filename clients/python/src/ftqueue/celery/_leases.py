@@ -49,6 +49,14 @@ class Cancelled(NamedTuple):
     id: int
 
 
+class Lost(NamedTuple):
+    """The lease of an earlier delivery no longer counts, for another reason."""
+
+    lease: int
+    queue: str
+    id: int
+
+
 class Leases:
     """Keeps a consumer supplied up to its prefetch count. No method but `close` waits for the replicas.
 
@@ -58,7 +66,7 @@ class Leases:
             with the lowest name. Otherwise they take turns.
         no_ack: The consumer acks each item as soon as it reads it.
         deliver: Passes items to the consumer. It can block.
-        tell: Passes a warning or a cancellation to the consumer. It must not block.
+        tell: Passes a warning or the end of a lease to the consumer. It must not block.
     """
 
     def __init__(
@@ -68,7 +76,7 @@ class Leases:
         order: str,
         no_ack: bool,
         deliver: Callable[[list[Delivery]], None],
-        tell: Callable[[str | Cancelled], object],
+        tell: Callable[[str | Cancelled | Lost], object],
     ) -> None:
         self._broker, self._worker, self._deliver, self._tell = broker, worker, deliver, tell
         self._order = order
@@ -297,7 +305,7 @@ class Leases:
             for lease in leases:
                 if (item := self._held.get(lease)) and lease not in self._cancelled:
                     self._lost.add(lease)
-                    self._tell(f"the lease of job {item.id} of {item.queue} is lost: its task can run twice")
+                    self._tell(Lost(lease, item.queue, item.id))
 
     def _report_until_stopped(self) -> None:
         while True:

@@ -13,6 +13,8 @@ from . import _celery
 from ._leases import Cancelled
 
 log = logging.getLogger("ftqueue")
+# Celery 5.5 checks a request again only if its id is revoked or it can expire.
+_NEVER = datetime(9000, 1, 1, tzinfo=UTC)
 # Celery gives a transport no other way to the pool.
 _consumers: weakref.WeakSet[Any] = weakref.WeakSet()
 
@@ -41,6 +43,19 @@ def cancelled(channel: object, item: Cancelled) -> None:
                 log.exception("cannot revoke the task %s", request.id)
 
 
+def forget(request: Any) -> bool:
+    """Keeps a prefetched task from starting here. False if the pool has it already."""
+    if request.time_start or request._apply_result:
+        return False
+    # A real revocation would reach the result backend, while another worker runs the task.
+    request._already_revoked = request.acknowledged = True
+    request.expires = _NEVER
+    state.reserved_requests.discard(request)
+    if state.requests.get(request.id) is request:
+        del state.requests[request.id]
+    return True
+
+
 def _stop(request: Any) -> None:
     if not request.time_start:
         _discard(request)
@@ -54,8 +69,7 @@ def _stop(request: Any) -> None:
 
 def _discard(request: Any) -> None:
     """Keeps a prefetched task from starting. Its id must not stay revoked, because an operator can retry the item."""
-    # Celery 5.5 checks a request again only if its id is revoked or it can expire.
-    request.expires = datetime(9000, 1, 1, tzinfo=UTC)
+    request.expires = _NEVER
     state.revoked.add(request.id)
     try:
         request.revoked()

@@ -22,7 +22,7 @@ from ._agent import Agent, Line
 from ._broker import Broker, Fate, Refused, Unreachable
 from ._callers import variables_of
 from ._declarations import Accepted, Declaration
-from ._leases import Cancelled
+from ._leases import Cancelled, Lost
 from ._options import QUEUE_ORDERS, Options
 from ._probe import check_listening
 from ._routing import SentTask, route
@@ -289,6 +289,9 @@ class Channel(virtual.Channel):
             if _HAS_CELERY:
                 _terminate.cancelled(self, delivery)
             return False
+        if isinstance(delivery, Lost):
+            self._lost(delivery)
+            return False
         # The agent has given back the items of a cancelled subscription.
         if not delivery or not (subscription := self._subscriptions.get(delivery.subscription)):
             return False
@@ -297,6 +300,13 @@ class Channel(virtual.Channel):
         if message:
             subscription.callback(message)
         return message is not None
+
+    def _lost(self, item: Lost) -> None:
+        request, consequence = self._requests.get(item.lease), "its task can run twice"
+        if request and _terminate.forget(request):
+            self._settle(item.lease, "not_begun")
+            consequence = "its task had not begun, and is left to its next delivery"
+        log.warning("the lease of job %d of %s is lost: %s", item.id, item.queue, consequence)
 
     def _accepted(self, queue: str) -> None:
         log.info("the cluster now accepts the subscriptions of %r", queue)
