@@ -1,5 +1,7 @@
 """Jobs that would otherwise run twice or never, with nobody told."""
 
+import os
+import subprocess
 import time
 
 from bench import QUEUE, only
@@ -43,11 +45,13 @@ def test_the_first_worker_that_is_back_after_an_outage_leaves_time_for_the_other
     [finished] = bench.send("sleep")
     [item] = bench.client.receive(QUEUE, worker="other")
     bench.until("its lease has ended", lambda: bench.client.get_queue(QUEUE).ready == 1)
+    # A replica notices that within a second, or when it is asked about its workers.
+    subprocess.run([os.environ["FTQUEUE_BINARY"], "workers"], env=bench.cluster.environment, check=True)
     [later] = bench.send("sleep")
     bench.start(ftqueue_endpoints=proxy.endpoint)
     bench.until("the worker asks for jobs", lambda: [it for it in proxy.requests("Receive") if QUEUE in it.queues])
-    # The other worker's client can pause for this long.
-    time.sleep(1)
+    # The other worker's client is in a pause between two tries.
+    time.sleep(0.5)
     assert (item.id, bench.client.ack([item])) == (finished, [])
     assert bench.until_settled() == []
     assert bench.begun() == [later]
