@@ -45,12 +45,17 @@ impl Grace {
         }
     }
 
-    /// A worker asks for these queues. Gives how long it should wait first: mostly zero, and at most 3 s.
+    /// Whether one of these queues has silent workers. It changes nothing, so it can come before the check of permissions.
+    pub(crate) fn covers(&self, names: &[Box<str>], now: Instant) -> bool {
+        let queues = self.queues();
+        let is_silent =
+            |name: &str| queues.get(&Name::from(name)).is_some_and(|it| now >= it.silent);
+        !queues.is_empty() && names.iter().any(|name| is_silent(name))
+    }
+
+    /// A worker asks for these queues. Gives how long it should wait first: at most 3 s.
     pub(crate) fn left_for(&self, names: &[Box<str>], now: Instant) -> Duration {
         let mut queues = self.queues();
-        if queues.is_empty() {
-            return Duration::ZERO;
-        }
         let left = names.iter().filter_map(|name| {
             let queue = queues.get_mut(&Name::from(&**name)).filter(|it| now >= it.silent)?;
             Some((*queue.returned.get_or_insert(now) + GRACE).saturating_duration_since(now))
@@ -94,6 +99,8 @@ mod tests {
             grace.left_for(&["idle".into(), name.into()], start + SECOND * second).as_secs()
         };
         assert_eq!(left("other", 50), 0);
+        let covers = |second| grace.covers(&["q".into()], start + SECOND * second);
+        assert_eq!([24, 25].map(covers), [false, true]);
         assert_eq!([100, 102, 103, 200].map(|second| left("q", second)), [3, 1, 0, 0]);
     }
 

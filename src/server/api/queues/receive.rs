@@ -60,18 +60,21 @@ impl QueuesService {
         let time = if keep_first_time { times::now() } else { 0 };
         let extras = ReceiveExtras { runs, time, ..check.extras(acks, worker) };
         // A person's or a script's receive has no name, and does not come back with others.
-        let grace = extras.worker.as_ref().map(|_| self.grace.left_for(&queues, Instant::now()));
+        let returns = extras.worker.is_some() && self.grace.covers(&queues, Instant::now());
+        let deserted = returns.then(|| queues.clone());
         let work = JobOp::Receive { queues, most, lease, extras };
-        if let Some(grace) = grace.filter(|it| !it.is_zero()) {
+        if deserted.is_some() || !unanswered.is_empty() {
+            std::mem::take(&mut check).finish().map_err(Failure::Invalid)?;
+            self.executor.require(&call, work.clone().into())?;
+        }
+        if let Some(queues) = deserted {
             // The call must still succeed in time.
-            let pause = grace.min(call.timeout * 3 / 4);
+            let pause = self.grace.left_for(&queues, Instant::now()).min(call.timeout * 3 / 4);
             Box::pin(tokio::time::sleep(pause)).await;
             call.timeout -= pause;
             call.wait.iter_mut().for_each(|it| it.most = it.most.saturating_sub(pause));
         }
         if !unanswered.is_empty() {
-            std::mem::take(&mut check).finish().map_err(Failure::Invalid)?;
-            self.executor.require(&call, work.clone().into())?;
             // Boxed, so that the future of every other receive stays small.
             Box::pin(self.executor.give_back_unanswered(&mut call, unanswered)).await?;
         }

@@ -305,7 +305,7 @@ class Channel(virtual.Channel):
         request, consequence = self._requests.get(item.lease), "its task can run twice"
         if request and _terminate.forget(request):
             self._settle(item.lease, "not_begun")
-            consequence = "its task had not begun, and is left to its next delivery"
+            consequence = "its task does not start here; if that was its last attempt, it is dead until you retry it"
         log.warning("the lease of job %d of %s is lost: %s", item.id, item.queue, consequence)
 
     def _accepted(self, queue: str) -> None:
