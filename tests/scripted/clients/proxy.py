@@ -20,6 +20,7 @@ class Proxy:
         self._listener = socket.create_server(("127.0.0.1", 0))
         self.endpoint = f"127.0.0.1:{self._listener.getsockname()[1]}"
         self.requests_at = []
+        self.hang_ups_at = []
         self.loses_answers = False
         self._is_cut = False
         self._is_silent = False
@@ -69,6 +70,7 @@ class Proxy:
             answers = threading.Thread(target=self._copy, args=(replica, caller, False), daemon=True)
             answers.start()
             self._copy(caller, replica, True)
+            self.hang_ups_at.append(time.monotonic())
             answers.join()
 
     def _copy(self, source, target, requests):

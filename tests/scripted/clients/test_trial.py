@@ -119,7 +119,7 @@ class Trial:
         assert any(self.pause(self.replica_of(proxies), proxies) for _ in range(5)), "no pause hit the program"
 
     def pause(self, replica, proxies):
-        """Returns whether the program of these proxies has called the paused replica."""
+        """Returns whether the program of these proxies has called the paused replica, or has left it."""
         with self.replicas.paused(replica):
             start = time.monotonic()
             time.sleep(PAUSE)
@@ -131,7 +131,8 @@ class Trial:
             assert longest < 3, f"a paused replica cost the {role} {longest:.1f} s"
             assert max(others) < 1.5, f"a paused replica held up the {role} again, for {max(others):.1f} s"
         self.replicas.wait()
-        return any(start < at < end for at in proxies[replica].requests_at)
+        # A Python worker that waits for jobs notices the missing heartbeats, and leaves without sending a byte.
+        return any(start < at < end for at in proxies[replica].requests_at + proxies[replica].hang_ups_at)
 
     def kill_a_replica_before_it_answers(self):
         """The replica executes a send, and the producer never learns that."""
