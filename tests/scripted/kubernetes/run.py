@@ -261,7 +261,7 @@ class Story:
         said = self.call("resume", "--restored")
         self.checks.true("the restored queues were paused", "resumed 0" not in said, said)
         # The backup can have a job of the load.
-        self.call("delete", "load")
+        self.call("delete", "load", "--yes")
         with self.load("the restored cluster"):
             run("kubectl", "delete", "pod", "ftqueue-0")
             wait_for(True, True, True)
