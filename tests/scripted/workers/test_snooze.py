@@ -38,6 +38,14 @@ def test_a_snooze_of_200_ms_is_not_rounded_and_has_no_traceback(bench, proxy):
     assert proxy.requests("AddTracebacks") == []
 
 
+@only("supervisor", "python", "go", "typescript")
+def test_a_snooze_until_a_time_that_has_passed_waits_a_second(bench, proxy):
+    bench.send("snooze", seconds=-5)
+    bench.start(ftqueue_endpoints=proxy.endpoint)
+    bench.until("it has snoozed twice", lambda: len(proxy.requests("Release")) >= 2)
+    assert {(it.delay.ToMilliseconds(), it.snooze) for it in proxy.requests("Release")} == {(1000, True)}
+
+
 def test_a_delay_beyond_the_limit_makes_the_job_dead(bench):
     [id] = bench.send("snooze", seconds=367 * DAY)
     bench.start()
