@@ -139,12 +139,23 @@ def finish_while_refused(bench, ids, mend):
     assert bench.begun() == ids
 
 
-@wrong_files
-def test_a_worker_waits_until_the_callers_file_is_right_again(bench, wrong):
+def test_a_worker_waits_until_the_callers_file_has_its_token_again(bench):
     ids, since = start_job(bench)
-    break_file(bench, 0, wrong)
-    until_logged(bench, since, wrong[2])
+    break_file(bench, 0, ROTATED)
+    until_logged(bench, since, ROTATED[2])
     finish_while_refused(bench, ids, lambda: bench.cluster.write(0, RIGHT))
+
+
+def test_a_worker_waits_until_it_has_its_permission_again(bench):
+    # No job runs meanwhile: to a caller without `work`, CheckLeases reports each lease as lost.
+    ids = bench.send("sleep")
+    bench.start()
+    assert bench.until_settled() == []
+    break_file(bench, 0, NO_WORK)
+    until_logged(bench, 0, NO_WORK[2])
+    bench.cluster.write(0, RIGHT)
+    ids += bench.send("sleep")
+    assert (bench.until_settled(), bench.begun()) == ([], ids)
 
 
 @pytest.mark.parametrize("state", ["missing", "empty"])
