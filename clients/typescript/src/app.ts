@@ -115,7 +115,7 @@ export class App {
     return [...(await driftOf(this)), ...(await findRenames(this))];
   }
 
-  /** Runs jobs until SIGTERM or SIGINT. It outlasts outages, but throws `CallError` if the cluster refuses the worker. */
+  /** Runs jobs until SIGTERM or SIGINT. It outlasts outages, but throws `CallError` if the cluster refuses the worker from its start. */
   async run(options: WorkOptions = {}): Promise<void> {
     await new Worker(this, options).run();
   }

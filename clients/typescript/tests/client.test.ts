@@ -97,6 +97,24 @@ test("an old replica is named, or passed", async () => {
   await new Client({ ...cluster.options, endpoints: [old, ...cluster.endpoints] }).call("Push", push);
 });
 
+for (const code of ["UNAUTHENTICATED", "PERMISSION_DENIED"]) {
+  test(`${code} is final only once each replica was tried`, async () => {
+    const tried: number[] = [];
+    const replica = (n: number, status: number, body: object) =>
+      mock((method) => (method === "Push" && tried.push(n) ? [status, body] : [200, {}]));
+    const [first, second] = [await replica(1, 403, { code, reason: "NO" }), await replica(2, 403, { code, reason: "NO" })];
+    const client = new Client({ endpoints: [first, second, await replica(3, 200, {})] });
+    for (const _ of [1, 2]) await client.call("Push", push);
+    assert.deepEqual(tried.splice(0), [1, 2, 3, 3]);
+
+    const metadata = { outcome: "not_executed" };
+    const endpoints = [first, second, await replica(3, 503, { code: "unavailable", reason: "NO_MAJORITY", metadata })];
+    await assert.rejects(new Client({ endpoints }).call("Push", push), { code, outcome: "not_executed" });
+    // A new connection reads the token again.
+    assert.deepEqual(tried, code === "UNAUTHENTICATED" ? [1, 2, 3, 1] : [1, 2, 3]);
+  });
+}
+
 test("a forgotten client goes on under a new name", async () => {
   const numbers: unknown[] = [];
   const endpoints = await mock((_, { request }) => {

@@ -34,6 +34,25 @@ for (const [name, code, reason, follow, state] of [
   });
 }
 
+for (const [code, right] of [
+  ["UNAUTHENTICATED", ""],
+  ["PERMISSION_DENIED", "work"],
+] as const) {
+  test(`a flow outlasts ${code} at each of its calls`, async () => {
+    const { app } = newApp();
+    const fake = new Fake(app);
+    const call = app.client.call.bind(app.client);
+    const refused = new Set(["Save", "ListResults", "Commit"]);
+    app.client.call = (method, request) =>
+      refused.delete(method) ? Promise.reject(new CallError("no", code, "", "not_executed", { right })) : call(method, request);
+    const child = app.task("child", () => 7, { maxAttempts: 1 });
+    const parent = app.task("parent", (_, job) => job.fold("sum", child, [{}], 0, (sum, n) => sum + n), { maxAttempts: 1 });
+    const id = await parent.send({});
+    await fake.run({ throwErrors: false });
+    assert.deepEqual([refused.size, (await parent.status(id)).state], [0, "gone"]);
+  });
+}
+
 test("a time limit stands still while a step is saved", async () => {
   const { app } = newApp();
   const fake = new Fake(app);

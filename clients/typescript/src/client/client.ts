@@ -3,7 +3,7 @@ import { CALLS } from "../generated/tables.js";
 import type { Call } from "../schema.js";
 import { clamp, type Duration, MINUTE, millis, sleep } from "../time.js";
 import { encode, type Fields } from "./codec.js";
-import { CallError, is, isOutage, lacksPlace } from "./errors.js";
+import { CallError, is, isDenial, isOutage, lacksPlace } from "./errors.js";
 import type { Link } from "./link.js";
 import { Merger } from "./merge.js";
 import { type Name, Names, newName } from "./names.js";
@@ -34,6 +34,8 @@ export interface Caller {
 
 /** Every call of the cluster's queues. It connects at the first call. Make one and share it. */
 export class Client implements Caller {
+  /** @internal Is told which replica has accepted a call that another one has denied. */
+  onAccepted?: (endpoint: string) => void;
   readonly #replicas: Replicas;
   readonly #names = new Names();
   readonly #older = new OlderReplicas();
@@ -51,6 +53,11 @@ export class Client implements Caller {
   /** @internal */
   get settings(): Settings {
     return this.#replicas.settings;
+  }
+
+  /** @internal */
+  prefer(endpoint: string): void {
+    this.#replicas.prefer(endpoint);
   }
 
   async call<M extends keyof Calls>(method: M, request: Calls[M][0], options: CallOptions = {}): Promise<Calls[M][1]> {
@@ -109,6 +116,8 @@ export class Client implements Caller {
     let wait = call === CALLS.Receive ? millis((request.wait as Duration) ?? 0) : 0;
     let best: CallError | undefined;
     let maybeExecuted = false;
+    // The latest error of each endpoint, from the first denial on. One replica can have a wrong callers file.
+    const poll = new Map<string, CallError>();
 
     for (let tries = 1, refusals = 0; ; tries++) {
       // One share is spare, so that stalled replicas cannot use all the time.
@@ -123,6 +132,7 @@ export class Client implements Caller {
           ? this.#unanswered.attempt((more) => send({ ...message, ...(encode(call.input, more, leftOut) as Fields) }))
           : send(message));
         replicas.learn(link);
+        if (poll.size) this.onAccepted?.(link.endpoint);
         return response;
       } catch (error) {
         const spent = performance.now() - began - wait;
@@ -138,7 +148,12 @@ export class Client implements Caller {
         }
         maybeExecuted ||= error.outcome === "unknown";
         // Another replica may be newer, and a new link reads the credentials again.
-        const isRefusal = is(error, "UNIMPLEMENTED", "UNAUTHENTICATED");
+        const isRefusal = is(error, "UNIMPLEMENTED") || isDenial(error);
+        // The first link can have an old token, and a single endpoint can lead to several replicas.
+        const getsAnotherTry = tries === 1 && (is(error, "UNAUTHENTICATED") || replicas.count === 1);
+        if (link && (poll.size || (isDenial(error) && !getsAnotherTry))) poll.set(link.endpoint, error);
+        const denials = [...poll.values()].filter(isDenial);
+        const isDenied = denials.length > 0 && poll.size >= replicas.count;
         const stays = link && lacksPlace(error, "waits", "connections") && replicas.stays(link);
         const cannotWait = stays && lacksPlace(error, "waits");
         // The pause replaces the wait, so that no caller's loop spins.
@@ -152,7 +167,10 @@ export class Client implements Caller {
         const pause = tries % replicas.count && !stays ? 0 : Math.random() * longest;
         // A try costs at most its share, however long the event loop was blocked.
         left -= clamp(spent, 0, share) + pause;
-        if (isFinal || left < 1 || (isRefusal && ++refusals > replicas.count) || (maybeExecuted && !isRepeatable)) {
+        const isUnknown = is(error, "UNIMPLEMENTED") && ++refusals > replicas.count;
+        if (isFinal || left < 1 || isDenied || isUnknown || (maybeExecuted && !isRepeatable)) {
+          if (!isFinal) best = denials[0] ?? best;
+          if (!isFinal && isDenial(best) && 2 * denials.length <= replicas.count) best.isInDoubt = true;
           // An invalid request was invalid at every try. But proxies can differ in their limits.
           const isInvalid = is(best, "INVALID_ARGUMENT") && !is(best, "REQUEST_TOO_LARGE");
           if (maybeExecuted && best.outcome === "not_executed" && !isInvalid) best.outcome = "unknown";

@@ -6,6 +6,8 @@ export class CallError extends Error {
   override name = "CallError";
   /** After `sendMany`: the ids of the first jobs, which were stored before the failure. */
   declare ids?: (bigint | null)[];
+  /** @internal At most half of the replicas have refused the caller. Those that were unavailable may accept it. */
+  declare isInDoubt?: boolean;
 
   constructor(
     message: string,
@@ -41,6 +43,18 @@ export function ignore(...names: string[]): (error: unknown) => undefined {
 export function isOutage(error: unknown): boolean {
   if (is(error, "STORAGE_FULL")) return !(error as CallError).metadata.replicas;
   return is(error, "UNAVAILABLE", "DEADLINE_EXCEEDED", "CANCELED", "OVERLOADED");
+}
+
+/** Whether a replica has refused the caller, by its own callers file. */
+export function isDenial(error: unknown): boolean {
+  return is(error, "UNAUTHENTICATED", "PERMISSION_DENIED");
+}
+
+/** For a worker that has begun, a refusal of the worker itself is an outage too. A job is not to blame, and a file can be mended. */
+export function isWorkerOutage(error: unknown): boolean {
+  if (!isDenial(error)) return isOutage(error);
+  const { code, metadata, isInDoubt = false } = error as CallError;
+  return code === "UNAUTHENTICATED" || metadata.right === "work" || isInDoubt;
 }
 
 /** Whether the caller has its share or its quota of one of these at a replica. */

@@ -7,7 +7,7 @@
 import type { NewItemInput, PushRequest, PushResponse } from "../generated/api.js";
 import { after, onAbort } from "../time.js";
 import { encode } from "./codec.js";
-import { CallError, is, isOutage } from "./errors.js";
+import { CallError, is, isDenial, isOutage } from "./errors.js";
 import type { Name, Names } from "./names.js";
 
 export const MAX_JOBS = 100;
@@ -202,7 +202,7 @@ class Merged {
 /** After an unknown outcome, another request could store a job twice. */
 function mayConcernOnlySome(error: unknown): boolean {
   const isDefinite = error instanceof CallError && error.outcome !== "unknown";
-  return isDefinite && !isOutage(error) && !is(error, "UNAUTHENTICATED", "PERMISSION_DENIED");
+  return isDefinite && !isOutage(error) && !isDenial(error);
 }
 
 function isFull(error: unknown): boolean {

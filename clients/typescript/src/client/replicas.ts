@@ -11,7 +11,7 @@ const MOVE_EVERY = 30_000;
 /** Which replica a client calls. All calls share one link, until a try on it fails. */
 export class Replicas {
   /** How often each endpoint has failed. The one that failed last is at the end. */
-  readonly #failures: Map<string, number>;
+  #failures: Map<string, number>;
   #link?: Link;
   #nextLearning = 0;
   /** How many more links it can leave for lack of a place, and until when that count holds. */
@@ -46,6 +46,12 @@ export class Replicas {
     this.#link = undefined;
     const failures = this.#failures.get(link.endpoint) ?? 0;
     if (this.#failures.delete(link.endpoint)) this.#failures.set(link.endpoint, failures + 1);
+  }
+
+  /** The next try goes to this replica. */
+  prefer(endpoint: string): void {
+    if (this.#link && this.#link.endpoint !== endpoint) this.leave(this.#link);
+    this.#failures = new Map([[endpoint, 0], ...this.#failures]);
   }
 
   /** After a refusal for lack of a place. If all replicas have refused, further connections would only add load. */

@@ -1,5 +1,5 @@
 import type { Caller } from "../client/client.js";
-import { type CallError, is, isOutage } from "../client/errors.js";
+import { type CallError, is, isWorkerOutage } from "../client/errors.js";
 import type { ChildResult, Failure, Item, ProgressInput, SaveRequest } from "../generated/api.js";
 import { MINUTE, sleep } from "../time.js";
 import { counts } from "./results.js";
@@ -114,7 +114,7 @@ export class Saver {
         return await call();
       } catch (error) {
         if (is(error, "UPGRADE_UNDER_WAY")) throw error;
-        if (!isOutage(error) && !(is(error, "RESOURCE_EXHAUSTED") && ++refusals <= patience / PAUSE)) throw error;
+        if (!isWorkerOutage(error) && !(is(error, "RESOURCE_EXHAUSTED") && ++refusals <= patience / PAUSE)) throw error;
       }
     }
   }

@@ -1,6 +1,6 @@
 import { Worker as Thread } from "node:worker_threads";
+import type { Client } from "../client/client.js";
 import { CallError } from "../client/errors.js";
-import type { Settings } from "../client/settings.js";
 import type { ReceiveRequest, ReceiveResponse } from "../generated/api.js";
 import type { Limit } from "./attempt.js";
 import { abortTime, claim, followPromises, GONE, HUNG, LIMIT, type Mark, now, runAs, STATE } from "./marks.js";
@@ -19,10 +19,19 @@ export type Order = { watch?: Watch; health?: string; condition?: Condition; rec
 export type Report =
   | { received: ReceiveResponse; marks: Mark[] }
   | { error: CallError }
+  | { denial: string }
+  | { accepted: string }
   | { stop: bigint[]; why: "lost" | "cancelled" }
   | { force: { isTimeout: boolean } }
   | { probe: string }
   | { noProbe: string };
+
+interface Listener {
+  onStop(lease: bigint, why: "lost" | "cancelled"): void;
+  onForce(isTimeout: boolean): void;
+  onDenial(error: string): void;
+  onCrash(error: Error): void;
+}
 
 const PULSE_EVERY = 100;
 
@@ -39,20 +48,17 @@ export class Keeper {
   readonly #pulse = new Float64Array(new SharedArrayBuffer(Float64Array.BYTES_PER_ELEMENT));
   #unwatch?: () => void;
 
-  constructor(
-    settings: Settings,
-    onStop: (lease: bigint, why: "lost" | "cancelled") => void,
-    onForce: (isTimeout: boolean) => void,
-    onCrash: (error: Error) => void,
-  ) {
+  constructor(client: Client, { onStop, onForce, onDenial, onCrash }: Listener) {
     // The process's flags can load instrumentation or a test runner, which the thread has no use for.
-    this.#thread = new Thread(THREAD_CODE, { eval: true, workerData: settings, execArgv: [] });
+    this.#thread = new Thread(THREAD_CODE, { eval: true, workerData: client.settings, execArgv: [] });
     this.#thread.on("error", (cause) => {
       onCrash(new Error("the thread that renews leases has failed", { cause }));
     });
     this.#thread.on("message", (report: Report) => {
       if ("stop" in report) for (const lease of report.stop) onStop(lease, report.why);
       else if ("force" in report) onForce(report.force.isTimeout);
+      else if ("denial" in report) onDenial(report.denial);
+      else if ("accepted" in report) client.prefer(report.accepted);
       else if ("received" in report) {
         for (const [n, { lease }] of report.received.items.entries()) this.#marks.set(lease, report.marks[n]);
         this.#receiving?.resolve(report.received);

@@ -1,4 +1,4 @@
-import { is, isOutage } from "../client/errors.js";
+import { is, isWorkerOutage } from "../client/errors.js";
 import type { CommitRequest, CommitResponse, ReceiveResponse, ReleaseRequest } from "../generated/api.js";
 import { Reject, refused, Wait } from "../tasks/endings.js";
 import { MAX_BYTES, MAX_JOBS, oneLine } from "../tasks/items.js";
@@ -39,12 +39,12 @@ export class Settler {
   ) {}
 
   /** Repeats a call during an outage, until the signal aborts. */
-  async persist<T>(call: () => Promise<T>, signal = this.ended): Promise<T> {
+  async persist<T>(call: () => Promise<T>, signal = this.ended, passes = isWorkerOutage): Promise<T> {
     for (; ; await sleep(PAUSE)) {
       try {
         return await call();
       } catch (error) {
-        if (!isOutage(error) || signal.aborted) throw error;
+        if (!passes(error) || signal.aborted) throw error;
         this.warn(error);
       }
     }

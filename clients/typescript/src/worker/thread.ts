@@ -2,7 +2,7 @@
 
 import { parentPort, workerData } from "node:worker_threads";
 import { Client } from "../client/client.js";
-import { isOutage, lacksPlace } from "../client/errors.js";
+import { isDenial, isWorkerOutage, lacksPlace } from "../client/errors.js";
 import type { ReceiveRequest, ReceiveResponse } from "../generated/api.js";
 import { chunks, MAX_JOBS } from "../tasks/items.js";
 import { after, sleep, within } from "../time.js";
@@ -17,12 +17,16 @@ const CHECK_EVERY = 1000;
 const LAST_RECEIVE = 3000;
 
 const client = new Client(workerData);
+// A replica that gives the worker no permission on a queue does not deny an ack: it says that the lease is lost.
+client.onAccepted = (accepted) => report({ accepted });
 const held = new Map<bigint, { every: number; renewed: number }>();
 const watchdog = new Watchdog(client);
 const condition: Condition = {};
 let hasStarted = false;
 let isCutOff = false;
 let wasCutOff = false;
+/** Whether the latest Receive was refused. Other calls need fewer permissions, so they can still succeed. */
+let isDenied = false;
 let isEnding = false;
 let receiving: Promise<void> | undefined;
 
@@ -33,7 +37,9 @@ async function heard<T>(call: Promise<T>): Promise<T> {
     isCutOff = false;
     return response;
   } catch (error) {
-    isCutOff = isOutage(error) && !lacksPlace(error, "waits");
+    isCutOff = isWorkerOutage(error) && !lacksPlace(error, "waits");
+    // A worker without a free slot makes no Receive that could show it.
+    if (hasStarted && isDenial(error)) report({ denial: `${error}` });
     wasCutOff ||= isCutOff;
     throw error;
   }
@@ -41,6 +47,7 @@ async function heard<T>(call: Promise<T>): Promise<T> {
 
 function whyNotReady(): string {
   if (condition.isStopping) return "it is stopping";
+  if (isDenied) return "the cluster refuses it";
   if (isCutOff || condition.cannotBegin) return "no replica answers";
   if (!hasStarted) return "it is starting";
   return watchdog.whyNotLive || (condition.isStuck ? "too many jobs hang: it ends once its running jobs are done" : "");
@@ -157,9 +164,15 @@ parentPort?.on("message", (order: Order) => {
   }
   if (!order.receive || isEnding) return;
   receiving = receive(order.receive).then(
-    (received) => report({ received, marks: watchdog.add(received.items) }),
-    // A cloned Error loses its own fields.
-    (error) => report({ error: { ...error, message: error.message } }),
+    (received) => {
+      isDenied = false;
+      report({ received, marks: watchdog.add(received.items) });
+    },
+    (error) => {
+      isDenied = isDenial(error);
+      // A cloned Error loses its own fields.
+      report({ error: { ...error, message: error.message } });
+    },
   );
 });
 void keepRenewing();

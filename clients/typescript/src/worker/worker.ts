@@ -2,7 +2,7 @@ import { setMaxListeners } from "node:events";
 import { hostname } from "node:os";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { Client } from "../client/client.js";
-import { is, isOutage, lacksPlace } from "../client/errors.js";
+import { is, isOutage, isWorkerOutage, lacksPlace } from "../client/errors.js";
 import { checkOptions } from "../client/settings.js";
 import type { Item } from "../generated/api.js";
 import { causes, Reject, Wait } from "../tasks/endings.js";
@@ -104,6 +104,8 @@ export class Worker {
   #receiving?: Promise<unknown>;
   #cancelDeadline?: () => void;
   #isForced = false;
+  /** Until a Receive is answered, a refusal of the worker ends it: its deploy must fail. */
+  #wasAccepted = false;
   /** When a Receive last found no place to wait. */
   #crowded = -Infinity;
   #failure?: unknown;
@@ -130,12 +132,15 @@ export class Worker {
     this.#declarer = new Declarer(app, [...this.#queues], options.declare ?? true, this.#settler);
     this.#tracebacks = new Tracebacks(app);
     if (!(app.client instanceof Client)) return;
-    const onCrash = (error: Error) => {
-      this.#failure ??= error;
-      this.#force();
-    };
-    const onForce = (isTimeout: boolean) => this.#force(isTimeout);
-    this.#keeper = new Keeper(app.client.settings, (lease, why) => this.stopJob(lease, why), onForce, onCrash);
+    this.#keeper = new Keeper(app.client, {
+      onStop: (lease, why) => this.stopJob(lease, why),
+      onForce: (isTimeout) => this.#force(isTimeout),
+      onDenial: (error) => this.#settler.warn(error),
+      onCrash: (error) => {
+        this.#failure ??= error;
+        this.#force();
+      },
+    });
   }
 
   async run(): Promise<void> {
@@ -239,7 +244,7 @@ export class Worker {
       this.#keeper?.tell({ cannotBegin: isOutage(error) });
       throw error;
     };
-    await this.#settler.persist(() => this.#declarer.begin().catch(noteOutage), this.#draining.signal);
+    await this.#settler.persist(() => this.#declarer.begin().catch(noteOutage), this.#draining.signal, isOutage);
     this.#keeper?.tell({ cannotBegin: false });
     if (this.#keeper)
       this.app.logger.info(`worker ${this.#name} runs up to ${this.#concurrency} jobs of ${this.#queues.join(", ")}`);
@@ -265,6 +270,7 @@ export class Worker {
       const receiving = this.#receive(queues, suspect || this.#pace.pause ? 1 : Math.min(free, MAX_JOBS));
       this.#receiving = receiving.catch(() => {});
       const items = await receiving;
+      if (items) this.#wasAccepted = true;
       let attempts = (items ?? []).map((item) => new Attempt(this.app, item, this.#draining.signal));
       this.#stopEarlier(attempts);
       for (const attempt of attempts) this.#held.set(attempt.item.lease, attempt);
@@ -324,7 +330,7 @@ export class Worker {
         this.#crowded = performance.now();
         return [];
       }
-      if (!isOutage(error) && !is(error, "RESOURCE_EXHAUSTED")) throw error;
+      if (!(this.#wasAccepted ? isWorkerOutage : isOutage)(error) && !is(error, "RESOURCE_EXHAUSTED")) throw error;
       this.#settler.warn(error);
       return void (await this.#until(() => this.#isDraining, POLL));
     }
