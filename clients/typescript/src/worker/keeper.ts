@@ -19,6 +19,7 @@ export type Order = { watch?: Watch; health?: string; condition?: Condition; rec
 export type Report =
   | { received: ReceiveResponse; marks: Mark[] }
   | { error: CallError }
+  | { overdue: bigint }
   | { denial: string }
   | { accepted: string }
   | { stop: bigint[]; why: "lost" | "cancelled" }
@@ -29,6 +30,7 @@ export type Report =
 interface Listener {
   onStop(lease: bigint, why: "lost" | "cancelled"): void;
   onForce(isTimeout: boolean): void;
+  onOverdue(lease: bigint): void;
   onDenial(error: string): void;
   onCrash(error: Error): void;
 }
@@ -48,7 +50,7 @@ export class Keeper {
   readonly #pulse = new Float64Array(new SharedArrayBuffer(Float64Array.BYTES_PER_ELEMENT));
   #unwatch?: () => void;
 
-  constructor(client: Client, { onStop, onForce, onDenial, onCrash }: Listener) {
+  constructor(client: Client, { onStop, onForce, onOverdue, onDenial, onCrash }: Listener) {
     // The process's flags can load instrumentation or a test runner, which the thread has no use for.
     this.#thread = new Thread(THREAD_CODE, { eval: true, workerData: client.settings, execArgv: [] });
     this.#thread.on("error", (cause) => {
@@ -57,6 +59,7 @@ export class Keeper {
     this.#thread.on("message", (report: Report) => {
       if ("stop" in report) for (const lease of report.stop) onStop(lease, report.why);
       else if ("force" in report) onForce(report.force.isTimeout);
+      else if ("overdue" in report) onOverdue(report.overdue);
       else if ("denial" in report) onDenial(report.denial);
       else if ("accepted" in report) client.prefer(report.accepted);
       else if ("received" in report) {

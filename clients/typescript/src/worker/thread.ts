@@ -19,7 +19,7 @@ const LAST_RECEIVE = 3000;
 const client = new Client(workerData);
 // A replica that gives the worker no permission on a queue does not deny an ack: it says that the lease is lost.
 client.onAccepted = (accepted) => report({ accepted });
-const held = new Map<bigint, { every: number; renewed: number }>();
+const held = new Map<bigint, { every: number; renewed: number; warnAt: number }>();
 const watchdog = new Watchdog(client);
 const condition: Condition = {};
 let hasStarted = false;
@@ -80,7 +80,8 @@ async function receive(request: ReceiveRequest): Promise<ReceiveResponse> {
   const response = await heard(client.call("Receive", hasStarted ? request : { ...request, wait: 0 }));
   hasStarted = true;
   for (const item of response.items) {
-    held.set(item.lease, { every: (item.timeLeft ?? 0) / 3, renewed: asked });
+    const every = (item.timeLeft ?? 0) / 3;
+    held.set(item.lease, { every, renewed: asked, warnAt: performance.now() + 2 * every });
     // A short Buffer is a view of a pool, and a message would copy all of that.
     item.body = new Uint8Array(item.body);
   }
@@ -98,7 +99,10 @@ async function renew(candidates: bigint[]): Promise<void> {
   });
   await inParts(due, async (leases) => {
     stop((await heard(client.call("Renew", { leases }))).lost, "lost");
-    for (const times of leases.map((lease) => held.get(lease))) if (times) times.renewed = asked;
+    for (const times of leases.flatMap((lease) => held.get(lease) ?? [])) {
+      times.renewed = asked;
+      times.warnAt = Math.max(times.warnAt, performance.now() + 2 * times.every);
+    }
   });
 }
 
@@ -108,6 +112,15 @@ function inParts(leases: bigint[], call: (leases: bigint[]) => Promise<void>): P
 
 async function keepRenewing(): Promise<void> {
   for (; ; await sleep(TICK)) await renew([...held.keys()]);
+}
+
+/** It has its own timer, because a renewal that fails can take longer than the lease. */
+function reportOverdue(): void {
+  for (const [lease, times] of held) {
+    if (performance.now() < times.warnAt) continue;
+    times.warnAt = Infinity;
+    report({ overdue: lease });
+  }
 }
 
 /** The main thread gets the same signals, but only after a block. It could then neither time them nor tell two from an echo. */
@@ -177,3 +190,4 @@ parentPort?.on("message", (order: Order) => {
 });
 void keepRenewing();
 void keepChecking();
+setInterval(reportOverdue, TICK);

@@ -135,6 +135,11 @@ export class Worker {
     this.#keeper = new Keeper(app.client, {
       onStop: (lease, why) => this.stopJob(lease, why),
       onForce: (isTimeout) => this.#force(isTimeout),
+      onOverdue: (lease) => {
+        const attempt = this.#held.get(lease);
+        // It goes on, because no lease ends while the whole cluster is down.
+        if (attempt?.running) attempt.warn("has had no renewal for two thirds of its lease: another worker may run it too");
+      },
       onDenial: (error) => this.#settler.warn(error),
       onCrash: (error) => {
         this.#failure ??= error;
