@@ -159,8 +159,9 @@ onBoth("mistakes in a flow make the job dead, and leave the process alive", asyn
   }
 });
 
-onBoth("a delay that has passed means now", async (app, run) => {
-  const endings = [new Snooze(-5000), new Retry("busy", { delay: -1 })];
+onBoth("a delay of zero means now, and a negative one 1 s", async (app, run) => {
+  assert.deepEqual([new Snooze(-5000).delay, new Retry("busy", { delay: -1 }).delay], [1000, 1000]);
+  const endings = [new Snooze(0), new Retry("busy", { delay: 0 })];
   const attempts: number[] = [];
   const task = app.task("task", (_, job) => {
     attempts.push(job.attempt);

@@ -2,7 +2,12 @@
 
 import { is } from "../client/errors.js";
 import type { Item, SaveRequest } from "../generated/api.js";
-import { clamp, DAY, type Duration, MINUTE, millisLeft } from "../time.js";
+import { clamp, DAY, type Duration, MINUTE, millis } from "../time.js";
+
+/** A `Retry-After` date in the past gives a negative delay. Without a pause, the job would call its provider in a loop. */
+function delayOf(delay: Duration): number {
+  return typeof delay === "number" && delay < 0 ? 1000 : millis(delay);
+}
 
 /** Fails the attempt. The next one begins after `delay`, up to 366 days; by default as the queue says. */
 export class Retry extends Error {
@@ -12,11 +17,11 @@ export class Retry extends Error {
 
   constructor(message: string, options: { delay?: Duration; cause?: unknown } = {}) {
     super(message, options);
-    if (options.delay !== undefined) this.delay = millisLeft(options.delay);
+    if (options.delay !== undefined) this.delay = delayOf(options.delay);
   }
 }
 
-/** Runs the job again after `delay`, up to 366 days. That costs no attempt. */
+/** Runs the job again after `delay`, up to 366 days. That costs no attempt. A negative delay waits 1 s. */
 export class Snooze extends Error {
   override name = "Snooze";
   /** In milliseconds. */
@@ -24,7 +29,7 @@ export class Snooze extends Error {
 
   constructor(delay: Duration, reason = "") {
     super(reason);
-    this.delay = millisLeft(delay);
+    this.delay = delayOf(delay);
   }
 }
 
