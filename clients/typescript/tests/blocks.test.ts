@@ -46,7 +46,7 @@ async function prepare(handlers: Record<string, string>, options: object, afterw
     return items.filter((it) => it.lastError.endsWith("it runs alone next time")).map((it) => it.headers.task);
   };
   const start = () => owned(spawn(process.execPath, ["worker.mjs"], { cwd, stdio: "ignore" }));
-  return { app, cwd, jobs, suspects, start, run: () => once(start(), "exit") };
+  return { app, queue, cwd, jobs, suspects, start, run: () => once(start(), "exit") };
 }
 
 describe("a worker", { concurrency: true }, () => {
@@ -307,6 +307,21 @@ describe("a worker", { concurrency: true }, () => {
     const stat = `/proc/${readFileSync(join(cwd, "pid"), "utf8")}/stat`;
     await until("the subprocess is killed", () => !existsSync(stat) || readFileSync(stat, "utf8").includes(") Z "));
   });
+
+  for (const [name, job] of Object.entries({
+    async: `() => once(spawn("sh", ["-c", "touch begun; exec sleep 100"]), "exit").then(() => Promise.reject(new Error("no")))`,
+    sync: `() => void execSync("touch begun; exec sleep 100")`,
+  })) {
+    test(`does not count an attempt whose ${name} subprocess gets the Ctrl-C too`, async () => {
+      const { app, queue, cwd, jobs } = await prepare({ job }, {});
+      await app.client.call("SetQueue", { queue, maxAttempts: 2 });
+      const worker = owned(spawn(process.execPath, ["worker.mjs"], { cwd, stdio: "ignore", detached: true }));
+      await until("the subprocess runs", () => existsSync(join(cwd, "begun")));
+      process.kill(-Number(worker.pid), "SIGINT");
+      assert.deepEqual(await once(worker, "exit"), [0, null]);
+      assert.deepEqual(await jobs(), { job: "READY 0" });
+    });
+  }
 
   test("finishes its job at one Ctrl-C under npm start", async () => {
     const job = `async (_, job) => {

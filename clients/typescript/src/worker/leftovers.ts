@@ -43,6 +43,10 @@ export class Leftovers {
     watched.add(this.#children);
   }
 
+  get count(): number {
+    return this.#children.size;
+  }
+
   close(): void {
     unsubscribe(CHANNEL, this.#note);
     watched.delete(this.#children);

@@ -6,10 +6,10 @@ const SIGNALS = ["SIGTERM", "SIGINT"] as const;
 const ECHO = 1000;
 
 /** Calls `first` at SIGTERM or SIGINT, and `again` at each later one. Returns a function that removes the listeners. */
-export function onSignals(first: () => void, again: () => void, listen = onMainThread): () => void {
+export function onSignals(first: (signal: unknown) => void, again: () => void, listen = onMainThread): () => void {
   let cancel: (() => void) | undefined;
   let isArmed = false;
-  const listener = () => {
+  const listener = (signal?: unknown) => {
     if (isArmed) return again();
     if (cancel) return;
     // After a block, timers come before signals, and immediates after them.
@@ -18,7 +18,7 @@ export function onSignals(first: () => void, again: () => void, listen = onMainT
         isArmed = true;
       }),
     );
-    first();
+    first(signal);
   };
   const forget = listen(listener);
   return () => {

@@ -5,7 +5,7 @@ import { Client } from "../client/client.js";
 import { is, isOutage, isWorkerOutage, lacksPlace } from "../client/errors.js";
 import { checkOptions } from "../client/settings.js";
 import type { Item } from "../generated/api.js";
-import { causes, Reject, Wait } from "../tasks/endings.js";
+import { causes, Reject, Retry, Wait } from "../tasks/endings.js";
 import { chunks, MAX_JOBS, MAX_QUEUES, oneLine } from "../tasks/items.js";
 import type { Registry } from "../tasks/registry.js";
 import { after, type Duration, MINUTE, millis, onAbort, within } from "../time.js";
@@ -104,6 +104,8 @@ export class Worker {
   #receiving?: Promise<unknown>;
   #cancelDeadline?: () => void;
   #isForced = false;
+  /** Whether the shutdown can have ended subprocesses of jobs: Ctrl-C and systemd signal those too. */
+  #isInterrupted = false;
   /** Until a Receive is answered, a refusal of the worker ends it: its deploy must fail. */
   #wasAccepted = false;
   /** When a Receive last found no place to wait. */
@@ -153,14 +155,19 @@ export class Worker {
     const leftovers = new Leftovers();
     const mindReaders = signal ? undefined : outliveReaders();
     let hasSignal = false;
-    const onSignal = () => {
+    const onSignal = (name: unknown) => {
       hasSignal = true;
+      // Those of execSync are not known.
+      this.#isInterrupted = name === "SIGINT";
       this.app.logger.info("finishing the running jobs; another signal stops them");
       this.#drain();
     };
     const listeners = [
       signal ? onAbort(signal, () => this.#drain()) : onSignals(onSignal, () => this.#force()),
       onAbort(force, () => this.#force()),
+      onAbort(this.#draining.signal, () => {
+        this.#isInterrupted ||= leftovers.count > 0;
+      }),
     ];
 
     const work = this.#work()
@@ -398,7 +405,7 @@ export class Worker {
     } catch (caught) {
       const thrown = readable(caught);
       const isLost = attempt.hasFlow && causes(thrown).some((cause) => is(cause, "LEASE_LOST"));
-      const error = attempt.stopped ?? (isLost ? new Stop("lost") : thrown);
+      const error = attempt.stopped ?? (isLost ? new Stop("lost") : await this.#excused(attempt, thrown));
       if (!(error instanceof Wait)) this.onError?.(error);
       if (isFault(error)) this.#pace.failed(attempt.item);
       // With one slot, each attempt of such a job would end another worker.
@@ -418,6 +425,16 @@ export class Worker {
     } finally {
       this.#forget(attempt);
     }
+  }
+
+  /** Turns a failure that the shutdown's signal can have caused into a stop, which costs no attempt. */
+  async #excused(attempt: Attempt, error: unknown): Promise<unknown> {
+    const isFailure = isFault(error) || error instanceof Reject || error instanceof Retry;
+    if (!this.#keeper || !isFailure || !attempt.hasBegun || attempt.isSingle) return error;
+    // After execSync the signal still waits. The event loop reads it between two turns.
+    await nextTurn();
+    await nextTurn();
+    return this.#isInterrupted ? Object.assign(new Stop("forced"), { cause: error }) : error;
   }
 
   async #finish(attempt: Attempt): Promise<void> {
