@@ -94,7 +94,8 @@ def test_a_reject_in_a_group_is_final(client):
 def test_a_delay_out_of_range_is_no_quick_retry(client):
     item = after(client, lambda job: ftqueue.Snooze(367 * DAY))
     assert item.state == "dead" and "366 days" in item.last_error
-    assert ftqueue.Retry(delay=-5).delay == 0
+    assert ftqueue.Retry(delay=-5).delay == ftqueue.Snooze(-0.001).delay == 1
+    assert ftqueue.Snooze(0).delay == 0
 
 
 def test_a_number_as_the_reason_gets_a_warning(caplog):

@@ -24,7 +24,7 @@ _LONGEST_DELAY = 366 * 86_400
 class Retry(Exception):
     """Raise it to end this attempt and choose when the next one begins, up to 366 days from now.
 
-    The attempt counts. Without `delay`, the queue's policy decides, as for any other exception. A negative delay is over.
+    The attempt counts. Without `delay`, the queue's policy decides, as for any other exception. A negative delay is 1 s.
 
     Raises:
         ValueError: The delay is too long. Unless the job catches this, it is dead at once.
@@ -58,7 +58,8 @@ def _checked(delay: Seconds) -> Seconds:
     if not length <= _LONGEST_DELAY:
         # An ordinary failure would run the job again after a second, which is the opposite of what it asks.
         raise Refused(f"a job can wait for up to 366 days, not for {delay!r}")
-    return delay if length >= 0 else 0
+    # A job that waits for a time that has passed, such as that of a stale Retry-After, would otherwise spin.
+    return delay if length >= 0 else 1
 
 
 class Reject(Exception):
