@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import functools
+import itertools
 import os
 import threading
 import time
@@ -384,3 +385,20 @@ def test_a_sum_is_right_although_processes_and_a_replica_are_killed(cluster, cli
         worker.wait(TIMEOUT)
     assert last.body == b'{"n":[%d,0]}' % sum(range(600))
     assert (counts(client, "default"), client.send("children", "")) == ((0, 0, 0, 0), 601)
+
+
+@pytest.mark.parametrize("code", ["UNAUTHENTICATED", "PERMISSION_DENIED"])
+def test_a_save_and_a_result_wait_while_the_worker_is_locked_out(cluster, app, code):
+    def refused_at_first(tries, request, send):
+        if next(tries) < 3:
+            raise Refusal(code, "REFUSED", right="work")
+        return send(request)
+
+    @app.task(keep_result=60, max_attempts=1)
+    def parent(job):
+        return job.step("one", lambda: 7)
+
+    id = parent.send()
+    with proxy(cluster, **{it: functools.partial(refused_at_first, itertools.count()) for it in ("Save", "Commit")}):
+        app.run(until_empty=True)
+    assert parent.result(id, timeout=0) == 7

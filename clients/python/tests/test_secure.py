@@ -3,9 +3,10 @@
 import subprocess
 
 import pytest
-from support import both_transports
+from support import TIMEOUT, Fake, both_transports, refuse
 
 import ftqueue
+from ftqueue._plain import pb
 
 pytestmark = pytest.mark.ftqueue(replicas=1, secure=True)
 
@@ -72,3 +73,21 @@ def test_a_worker_that_is_refused_ends(cluster):
     app.task(lambda job: None)
     with ftqueue.testing.redirect_apps(cluster.client(token_file=None)), pytest.raises(ftqueue.Denied):
         app.run()
+
+
+def forbid(right):
+    return refuse("PERMISSION_DENIED", "RIGHT_MISSING", right=right)
+
+
+def test_a_forbidden_call_is_tried_once_at_each_replica_and_stays_at_the_one_that_accepts():
+    calls = {"Ack": forbid("work"), "Renew": forbid("work")}
+    with (
+        Fake(**calls) as first,
+        Fake(**calls | {"Ack": lambda _: pb.AckResponse()}) as second,
+        ftqueue.Client([first.endpoint, second.endpoint], timeout=TIMEOUT) as client,
+    ):
+        with pytest.raises(ftqueue.Denied):
+            client.renew([1])
+        assert (len(first.requests), len(second.requests)) == (1, 1)
+        assert [client.ack([1]) for _ in range(3)] == [[], [], []]
+        assert len(first.requests) <= 2 and len(second.requests) == 4

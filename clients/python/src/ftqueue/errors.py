@@ -70,6 +70,9 @@ class InvalidRequest(Error):
 class Denied(Error):
     """The replica does not know the caller, or the caller lacks a right."""
 
+    # Whether some replicas gave no answer. Those may have another callers file.
+    _is_partial = False
+
 
 class Unsupported(Error):
     """The replicas are of a release that lacks this call or setting."""

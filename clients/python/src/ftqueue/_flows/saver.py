@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Iterable
 from typing import Any, TypeVar
 
-from .._plain import flows
+from .._plain import failure, flows
 from .._plain.session import Session
 from .._plain.steps import Steps, Wait, run
 from ..errors import Error, Full, LeaseLost
@@ -132,7 +132,8 @@ class Saver:
             except Error as error:
                 if isinstance(error, Full):
                     give_up = min(give_up, time.monotonic() + patience)
-                if not error.temporary or error.reason == "UPGRADE_UNDER_WAY" or time.monotonic() >= give_up:
+                can_pass = error.temporary or failure.locks_out(error)
+                if not can_pass or error.reason == "UPGRADE_UNDER_WAY" or time.monotonic() >= give_up:
                     raise
                 self._warn(error)
             yield Wait(_PAUSE)

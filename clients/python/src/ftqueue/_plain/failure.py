@@ -149,6 +149,13 @@ def lacks_place(error: Error) -> str:
     return resource if error.reason == "OVERLOADED" and resource in ("waits", "connections") else ""
 
 
+def locks_out(error: Error) -> bool:
+    """Whether a worker that has begun takes this refusal for an outage. A wrong file is to blame, and not the job."""
+    return isinstance(error, errors.Denied) and (
+        error.code == "UNAUTHENTICATED" or error.metadata.get("right") == "work" or error._is_partial
+    )
+
+
 def not_connected(message: str) -> Error:
     return errors.Unavailable(message, code="UNAVAILABLE", reason="NOT_CONNECTED", outcome="not_executed")
 

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from ..errors import Error, Unavailable, Unsupported
+from ..errors import Denied, Error, Unavailable, Unsupported
 from . import convert, failure, fork, older, pb
 from .calls import CALLS
 from .names import Name, Names
@@ -114,6 +114,7 @@ class Session:
         error: Error | None = None
         maybe_executed = False
         failures = refusals = 0
+        denying: set[str] = set()
         pause = _FIRST_PAUSE
         result: Link | bytes | Error
 
@@ -154,9 +155,12 @@ class Session:
                 # This try was not executed. Only `maybe_executed` knows about the earlier ones.
                 result.outcome = "not_executed"
             maybe_executed |= result.outcome == "unknown"
-            # Another replica may be newer, and a new link reads the token and the certificate again.
-            is_refusal = isinstance(result, Unsupported) or result.code == "UNAUTHENTICATED"
+            # Another replica may be newer or have another callers file, and a new link reads the credentials again.
+            is_refusal = isinstance(result, Unsupported | Denied)
             refusals += is_refusal
+            if isinstance(result, Denied) and not isinstance(link, Error):
+                denying.add(link.endpoint)
+                result._is_partial = len(denying) < len(replicas)
             is_final = result.outcome == "executed" or not (isinstance(result, Unavailable) or is_refusal)
             stays = not isinstance(link, Error) and bool(failure.lacks_place(result)) and replicas.stays(link)
             if not is_final and not stays and not isinstance(link, Error):
@@ -165,7 +169,8 @@ class Session:
                 # The pause replaces the wait. The next try does not wait, so it needs no place.
                 replicas.warn_of_polling(result)
                 yield Wait(max(min(random.uniform(0.5, 1) * _LONGEST_PAUSE, wait_ends - time.monotonic()), 0))
-            if is_final or refusals > len(replicas) or (maybe_executed and not repeatable):
+            is_forbidden = result.code == "PERMISSION_DENIED" and len(denying) >= len(replicas)
+            if is_final or is_forbidden or refusals > len(replicas) or (maybe_executed and not repeatable):
                 error = result
                 break
             if error is None or _vagueness(result) <= _vagueness(error):

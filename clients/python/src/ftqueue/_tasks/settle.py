@@ -13,6 +13,7 @@ from typing import TypeVar
 from .._flows import values
 from .._flows.pause import no_space, pause
 from .._flows.values import Ending
+from .._plain.failure import locks_out
 from .._plain.steps import run_async
 from ..client import AsyncClient
 from ..errors import Denied, Error, Full, InvalidRequest, LeaseLost, Unavailable, Unsupported
@@ -58,8 +59,10 @@ class Settler:
         self._results = Together(self._commit_results)
         # Set once the worker has no Receive in flight, and makes no more.
         self.receives_ended = asyncio.Event()
-        # Whether the last call got no answer, and whether any has since the worker last renewed all leases.
-        self.is_cut_off = self.was_cut_off = False
+        # Whether a replica has answered a Receive. The calls before that depend on the app, and there may be none.
+        self.has_started = False
+        # The outage that the last call has met, if any; and whether any has since the worker last renewed all leases.
+        self.outage, self.was_cut_off = "", False
         # By lease, the jobs that wait for space: the item's queue, and the queues whose jobs can free some.
         self.waiting: dict[int, tuple[str, list[str]]] = {}
 
@@ -71,12 +74,10 @@ class Settler:
         while True:
             try:
                 result = await call()
-                self.is_cut_off = False
+                self.outage = ""
                 return result
             except Error as error:
-                self.is_cut_off = isinstance(error, Unavailable)
-                self.was_cut_off |= self.is_cut_off
-                if not error.temporary:
+                if not self.note_outage(error) and not error.temporary:
                     raise
                 if isinstance(error, Full):
                     # A queue at its own limit is ordinary backpressure, which its workers end.
@@ -88,6 +89,13 @@ class Settler:
                     self._warned = time.monotonic()
                     log.warning("%s; trying again", error)
             await asyncio.sleep(_PAUSE)
+
+    def note_outage(self, error: Error) -> bool:
+        """Returns whether the error is one. A worker that is refused from its start is set up wrongly, and must end."""
+        is_refused = self.has_started and locks_out(error)
+        self.outage = "no replica answers" if isinstance(error, Unavailable) else "it is refused" if is_refused else ""
+        self.was_cut_off |= bool(self.outage)
+        return bool(self.outage)
 
     async def succeeded(self, job: Job) -> Error | None:
         """Returns the cluster's refusal, if any."""

@@ -15,7 +15,7 @@ from .._plain.steps import run_async
 from .._plain.transport.poll import Poll
 from .._renewer import Keeper, ThreadKeeper
 from ..client import AsyncClient, Client
-from ..errors import Error, Unavailable
+from ..errors import Error
 from ..leases import LeaseKeeper
 from ..values import Item, Seconds
 from . import start
@@ -114,8 +114,6 @@ class Worker:
         self._piggyback = self._settler.piggyback
         self._runner = Runner(self._host, self._keeper, self._settler, self._pace, self._job_failed)
         self._first_error: BaseException | None = None
-        # Whether a replica has answered a Receive. The calls before that depend on the app, and there may be none.
-        self._has_started = False
         # When the Receive in flight began.
         self._asked = 0.0
         self._poll = Poll()
@@ -235,7 +233,7 @@ class Worker:
         if self._declared and not (release and release.has_failed):
             await run_async(Renames(session, code, self._tasks, self._queues).note())
         await self._settler.persist(lambda: run_async(start.check_attempts(session, code, own)))
-        if code.has_new_defaults and not self._has_started:
+        if code.has_new_defaults and not self._settler.has_started:
             await run_async(start.check_release(session, self._queues[0]))
         log.info("worker %s runs up to %d jobs of %s", self._name, self._host.capacity(), ", ".join(self._queues))
 
@@ -322,11 +320,11 @@ class Worker:
             self._queues.append(self._queues.pop(0))
         parts = [queues[at : at + _MAX_QUEUES] for at in range(0, len(queues), _MAX_QUEUES)]
         # At first and after an outage it asks without waiting, so that the health probe soon shows the answer.
-        is_brief = self._options.get("until_empty") or self._settler.is_cut_off or not self._has_started
+        is_brief = self._options.get("until_empty") or self._settler.outage or not self._settler.has_started
         last_wait = 0 if is_brief else _WAIT if len(parts[0]) == len(self._queues) else _POLL
         for part in parts:
             items = await self._receive_from(part, free, last_wait if part is parts[-1] else 0)
-            self._has_started = True
+            self._settler.has_started = True
             if items:
                 return items
         return []
@@ -412,10 +410,10 @@ class Worker:
                 try:
                     await self._client.with_timeout(2 * _LAST_CALL).release(items, not_begun=True, delay=delay)
                     return
-                except Unavailable:
-                    self._settler.is_cut_off = True
-                    if self._draining.is_set():
+                except Error as error:
+                    if not self._settler.note_outage(error) or self._draining.is_set():
                         return
+                await asyncio.sleep(_POLL)
         finally:
             self._keeper.drop(items)
 
@@ -428,9 +426,9 @@ class Worker:
     def _why_not_ready(self) -> str:
         if self._draining.is_set():
             return "it is stopping"
-        if self._settler.is_cut_off:
-            return "no replica answers"
-        if not self._has_started:
+        if self._settler.outage:
+            return self._settler.outage
+        if not self._settler.has_started:
             return "it is starting"
         return self._host.why_not_live() or ("" if self._host.slots() > 0 else "no process can take a job")
 
