@@ -14,22 +14,30 @@ from typing import Protocol
 
 from ._cancellations import Cancellations
 from .client import Client
-from .errors import Error
+from .errors import Denied, Error
 from .values import Item
 
 log = logging.getLogger("ftqueue")
 # Seconds between two checks of the leases. The shortest lease is renewed after a third of a second.
 _STEP = 0.1
 _WARN_EVERY = 10
+# A refusal comes at once, and each try then opens new connections.
+_AFTER_REFUSAL = 0.5
 _telling = threading.Lock()
 
 
 @dataclass
 class _Lease:
+    job: str
     length: float
     began: float
     until: float | None
     received: float
+    has_warned: bool = False
+
+
+def name_of(item: Item) -> str:
+    return f"job {item.id} of queue {item.queue!r}"
 
 
 class Keeper(Protocol):
@@ -59,7 +67,7 @@ class ThreadKeeper:
     def hold(self, items: Iterable[Item]) -> None:
         now = time.monotonic()
         for item in items:
-            self._held.setdefault(item.lease, _Lease(max(item.time_left, 1), now, None, now))
+            self._held.setdefault(item.lease, _Lease(name_of(item), max(item.time_left, 1), now, None, now))
 
     def drop(self, leases: Iterable[Item | int]) -> None:
         for lease in leases:
@@ -111,6 +119,13 @@ def _keep(
             if time.monotonic() > warned + _WARN_EVERY:
                 warned = time.monotonic()
                 tell(warning=f"leases are not renewed, so other workers may get the items: {error}")
+            for lease in held.copy().values():
+                if not lease.has_warned and time.monotonic() >= lease.began + lease.length * 2 / 3:
+                    # The job goes on, because leases do not run out while the whole cluster is down.
+                    lease.has_warned = True
+                    tell(warning=f"cannot renew the lease of {lease.job} in time: another worker may run it too")
+            if isinstance(error, Denied):
+                time.sleep(_AFTER_REFUSAL)
 
 
 def _renew(client: Client, held: dict[int, _Lease], parent: int) -> list[int]:
@@ -145,8 +160,9 @@ def _read(held: dict[int, _Lease]) -> None:
     try:
         for line in sys.stdin:
             message = json.loads(line)
-            for number, (length, began, until) in message.get("hold", ()):
-                held[number] = _Lease(length, began, until, received=began)
+            for number, (job, (length, began, until)) in message.get("hold", ()):
+                # Only this process knows when a lease that is held again was last renewed.
+                held.setdefault(number, _Lease(job, length, began, until, received=began)).until = until
             for number in message.get("drop", ()):
                 held.pop(number, None)
     finally:

@@ -13,6 +13,7 @@ from typing import NamedTuple, Self
 
 from ._plain.child import start as start_child
 from ._plain.convert import seconds
+from ._renewer import name_of
 from .client import BaseClient
 from .values import Item, Seconds
 
@@ -20,8 +21,7 @@ log = logging.getLogger("ftqueue")
 
 
 class _Held(NamedTuple):
-    queue: str
-    id: int
+    job: str
     # The lease's length, when it began, and when renewing ends. Both processes read the same monotonic clock.
     times: tuple[float, float, float | None]
 
@@ -71,7 +71,7 @@ class LeaseKeeper:
                 # A lease that is held again keeps the time of its next renewal.
                 known = self._held.get(item.lease)
                 length, began = known.times[:2] if known else (max(item.time_left, 1), now)
-                held[item.lease] = _Held(item.queue, item.id, (length, began, until))
+                held[item.lease] = _Held(name_of(item), (length, began, until))
             self._held |= held
             self._write_held(held)
 
@@ -113,7 +113,7 @@ class LeaseKeeper:
         threading.Thread(target=self._listen, args=(child,), name="ftqueue-leases", daemon=True).start()
 
     def _write_held(self, held: dict[int, _Held]) -> None:
-        self._write({"hold": [(lease, one.times) for lease, one in held.items()]})
+        self._write({"hold": list(held.items())})
 
     def _write(self, message: object) -> None:
         if self._child and self._child.stdin:
@@ -135,7 +135,7 @@ class LeaseKeeper:
                         self._on_lost(lease)
                 for lease in message.get("cancelled", ()):
                     if held := self._held.pop(lease, None):
-                        log.warning("job %d of queue %r was cancelled", held.id, held.queue)
+                        log.warning("%s was cancelled", held.job)
                         if self._on_cancelled:
                             self._on_cancelled(lease)
         with self._lock, contextlib.suppress(OSError):
