@@ -121,3 +121,49 @@ def test_young_leases_cost_no_call_and_an_old_replica_is_left_alone_for_a_while(
         until(lambda: len(asked) > 2)
     assert asked[2][0] - asked[1][0] >= 2
     assert (asked[0][1], reports, caplog.records) == ([1], [], [])
+
+
+def two_tasks():
+    app = ftqueue.App()
+    return app.task(lambda job: None, name="mail"), app.task(lambda job: None, name="bill", topics="orders.*")
+
+
+def test_a_task_changes_no_job_of_another_task(fake_or_shared):
+    mail, bill = two_tasks()
+    id = bill.send()
+    assert mail.cancel(id) == mail.cancel(id, with_children=False) == 0
+    with pytest.raises(ftqueue.NotFound):
+        mail.signal(id, "go")
+    assert (bill.signal(id, "go"), bill.cancel(id)) == (False, 1)
+    with pytest.raises(ftqueue.NotFound):
+        mail.retry(id)
+    assert bill.retry(id) == 1
+
+
+def test_a_task_retries_no_dead_letter_of_another_task(client):
+    mail, bill = two_tasks()
+    client.set_queue("default", dead_queue="letters")
+    id = bill.send()
+    client.release(client.receive("default"), dead=True)
+    with pytest.raises(ftqueue.NotFound):
+        mail.retry(id)
+    assert bill.retry(id) == 1
+
+
+def test_an_event_belongs_to_the_task_of_its_topic(client):
+    mail, bill = two_tasks()
+    client.subscribe("default", "orders.*")
+    client.publish("orders.paid", "{}")
+    [event] = client.list_items("default")
+    assert (mail.cancel(event.id), bill.cancel(event.id)) == (0, 1)
+
+
+def test_a_caller_that_cannot_read_still_cancels_and_is_refused_only_once(cluster):
+    mail, _ = two_tasks()
+    ids = mail.send_many([{}, {}])
+    with (
+        Fake(GetItem=refuse("PERMISSION_DENIED", "RIGHT_MISSING"), **passing_on(cluster, "ChangeFlow")) as fake,
+        ftqueue.testing.redirect_apps(ftqueue.Client(fake.endpoint, timeout=TIMEOUT)),
+    ):
+        assert [mail.cancel(id) for id in ids] == [1, 1]
+    assert sum(isinstance(it, pb.GetItemRequest) for it in fake.requests) == 1

@@ -46,6 +46,7 @@ class _Wire:
         self._replica = replica
         self.names = Names()
         self.unanswered = Unanswered()
+        self.unreadable: set[str] = set()
         self.replicas = self
 
     @property
