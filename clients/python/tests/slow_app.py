@@ -1,6 +1,8 @@
 """The app of test_workers.py."""
 
 import ctypes
+import subprocess
+import sys
 import time
 from pathlib import Path
 
@@ -26,3 +28,10 @@ def wait_for(job, file):
     print("started")
     while not Path(file).exists():
         time.sleep(0.02)
+
+
+@app.task(max_attempts=2)
+def convert(job, rejects):
+    program = "import time; print('started'); time.sleep(600)"
+    if subprocess.run([sys.executable, "-uc", program], check=not rejects).returncode:
+        raise ftqueue.Reject("bad input")

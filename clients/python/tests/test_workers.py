@@ -71,6 +71,17 @@ def test_a_signal_to_the_whole_group_lets_jobs_finish(worker, client, tmp_path):
     assert [(item.id, item.attempts) for item in client.list_items("default")] == [(2, 0)]
 
 
+@pytest.mark.parametrize("rejects", [False, True])
+def test_a_ctrl_c_that_ends_the_subprocess_of_a_job_costs_no_attempt(client, rejects):
+    slow_app.convert.send(rejects)
+    with start("--processes", "0", start_new_session=True) as process:
+        process.stdout.readline()
+        os.killpg(process.pid, signal.SIGINT)
+        assert process.wait(TIMEOUT) == 0
+    [job] = client.list_items("default")
+    assert (job.state, job.attempts) == ("ready", 0) and "after Ctrl-C" in job.last_error
+
+
 def test_a_second_signal_stops_the_jobs(worker, client, tmp_path):
     slow_app.wait_for.send(str(tmp_path / "never"))
     with worker(stderr=subprocess.PIPE) as process:

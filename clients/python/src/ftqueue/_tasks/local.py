@@ -45,9 +45,10 @@ class Local:
 
     Attributes:
         stopping: The calls that were stopped, and have not ended.
+        has_got_ctrl_c: A terminal sends that to the whole process group, so it has reached the jobs' subprocesses too.
     """
 
-    isolates = False
+    isolates = has_got_ctrl_c = False
 
     def __init__(
         self,
@@ -249,7 +250,7 @@ class Local:
     def _raised(self, job: Job, error: BaseException, cure: str = "") -> GiveBack:
         if cure:
             error.add_note(cure)
-        back = outcome.raised(job, error)
+        back = outcome.raised(job, error, after_ctrl_c=self.has_got_ctrl_c)
         if cure:
             back = dataclasses.replace(back, error=f"{back.error}. {cure}")
         if self._on_error and (isinstance(error, Misfit) or not only_retries(error)):
