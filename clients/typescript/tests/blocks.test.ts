@@ -323,6 +323,33 @@ describe("a worker", { concurrency: true }, () => {
     });
   }
 
+  for (const state of ["killed", "paused", "never there"]) {
+    test(`that is idle exits soon at SIGTERM if the cluster is ${state}`, async () => {
+      const { endpoints, replicas } = await startCluster(1);
+      const fail = () => replicas[0]?.kill(state === "paused" ? "SIGSTOP" : "SIGKILL");
+      if (state === "never there") fail();
+      const program = `
+        import { App } from "ftqueue";
+        const app = new App({ endpoints: "${endpoints}", name: "shop", timeout: "10m" });
+        app.task("task", () => {});
+        process.on("SIGTERM", () => { globalThis.began = performance.now(); });
+        process.on("exit", () => console.log("took", performance.now() - began));
+        await app.run({ health: "127.0.0.1:0" });`;
+      const cwd = new URL(".", import.meta.url);
+      const worker = owned(spawn(process.execPath, ["--input-type=module", "--eval", program], { cwd }));
+      let log = "";
+      worker.stdout.on("data", (data) => {
+        log += data;
+      });
+      await until("it has begun", () => log.includes(state === "never there" ? "health probe" : "runs up to"));
+      fail();
+      worker.kill("SIGTERM");
+      assert.deepEqual(await once(worker, "close", { signal: AbortSignal.timeout(30_000) }), [0, null]);
+      // It takes 2 s. Without the check of the cluster, it waits 5 s for its last Receive.
+      assert(Number(/took (.*)/.exec(log)?.[1]) < 4900, log);
+    });
+  }
+
   test("finishes its job at one Ctrl-C under npm start", async () => {
     const job = `async (_, job) => {
       // A terminal signals both this process and npm. Here they come in turn, or the system could merge the two.

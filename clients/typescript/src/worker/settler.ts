@@ -64,8 +64,7 @@ export class Settler {
   async release(attempts: Attempt[], request: ReleaseRequest): Promise<void> {
     const leases = attempts.map(({ item }) => item.lease);
     try {
-      if (leases.length)
-        await this.persist(() => this.app.client.call("Release", { ...request, leases }, { signal: this.ended }));
+      if (leases.length) await this.persist(() => this.app.client.call("Release", { ...request, leases }));
     } catch (error) {
       for (const attempt of attempts) this.app.logger.error(oneLine(`${attempt} returns only when its lease ends: ${error}`));
     }
@@ -124,7 +123,7 @@ export class Settler {
       pushes: attempts.flatMap(({ followUps }) => followUps.batches),
       exceedLimits,
     };
-    return this.persist(() => this.app.client.call("Commit", request, { signal: this.ended }));
+    return this.persist(() => this.app.client.call("Commit", request));
   }
 
   #checkOwnKey(attempt: Attempt, { ids }: CommitResponse): void {

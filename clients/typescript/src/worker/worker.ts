@@ -1,8 +1,8 @@
 import { setMaxListeners } from "node:events";
 import { hostname } from "node:os";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { Client } from "../client/client.js";
-import { is, isOutage, isWorkerOutage, lacksPlace } from "../client/errors.js";
+import { type Caller, Client } from "../client/client.js";
+import { CallError, is, isOutage, isWorkerOutage, lacksPlace } from "../client/errors.js";
 import { checkOptions } from "../client/settings.js";
 import type { Item } from "../generated/api.js";
 import { causes, Reject, Retry, Wait } from "../tasks/endings.js";
@@ -79,6 +79,17 @@ const OPTIONS = [
   "health",
 ];
 
+/** The app, with calls that end at the signal. In an outage they would keep the process alive until their timeouts. */
+function endingWith(app: Registry, signal: AbortSignal): Registry {
+  const client: Caller = {
+    call: (method, request, options) => app.client.call(method, request, { signal, ...options }),
+    close() {},
+  };
+  // Its methods use private fields, so they need the app itself.
+  const bound = (value: unknown) => (typeof value === "function" ? value.bind(app) : value);
+  return new Proxy(app, { get: (_, name) => (name === "client" ? client : bound(Reflect.get(app, name))) });
+}
+
 /** When to receive, and how to end. */
 export class Worker {
   readonly #queues: string[];
@@ -130,8 +141,9 @@ export class Worker {
     if (this.#maxBlock < 1000) throw new RangeError('maxBlock is at least "1s", or 0 for no limit');
     setMaxListeners(0, this.#ended.signal);
     this.#pace = new Pace(millis(options.maxBackoff ?? 0), app.logger);
-    this.#settler = new Settler(app, this.#draining.signal, this.#ended.signal, () => this.#wake());
-    this.#declarer = new Declarer(app, [...this.#queues], options.declare ?? true, this.#settler);
+    const bounded = endingWith(app, this.#ended.signal);
+    this.#settler = new Settler(bounded, this.#draining.signal, this.#ended.signal, () => this.#wake());
+    this.#declarer = new Declarer(bounded, [...this.#queues], options.declare ?? true, this.#settler);
     this.#tracebacks = new Tracebacks(app);
     if (!(app.client instanceof Client)) return;
     this.#keeper = new Keeper(app.client, {
@@ -176,13 +188,14 @@ export class Worker {
       })
       .finally(() => this.#drain());
     await new Promise<void>((resolve) => onAbort(this.#draining.signal, resolve));
-    await within(WAIT + LAST_CALL, work);
-    const leaving = within(LAST_CALL, this.#declarer.leave());
+    const hopeless = this.#untilIdleAndCutOff();
+    await within(WAIT + LAST_CALL, Promise.race([work, hopeless]));
+    const leaving = within(LAST_CALL, Promise.race([this.#declarer.leave(), hopeless]));
     await this.#until(() => !this.#held.size || this.#isForced);
     await this.#until(() => !this.#held.size, GRACE + LAST_CALL);
     await Promise.all([leaving, this.#tracebacks.close()]);
 
-    this.#ended.abort(new Error("the worker has ended"));
+    this.#ended.abort(new CallError("the worker has ended", "CANCELED", "CLOSED", "unknown"));
     for (const forget of listeners) forget();
     this.#cancelDeadline?.();
     await this.#keeper?.close();
@@ -192,6 +205,15 @@ export class Worker {
     else mindReaders?.();
     if (this.#failure) throw this.#failure;
     if (this.#stuck.size) throw this.#stuckError();
+  }
+
+  /** Never returns if the cluster answers. A Receive that fails cannot show that: it is tried again until its timeout. */
+  async #untilIdleAndCutOff(): Promise<void> {
+    const { client } = this.app;
+    if (!(client instanceof Client)) return new Promise(() => {});
+    const asking = client.call("GetQueue", { queue: this.#queues[0] }, { signal: this.#ended.signal });
+    const isAnswered = await within(client.settings.failoverAfter + POLL, asking).catch((error) => !isOutage(error));
+    if (isAnswered || this.#held.size) return new Promise(() => {});
   }
 
   #stuckError(): Error {
