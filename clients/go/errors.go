@@ -53,6 +53,8 @@ type Error struct {
 	cause    error
 	// Whether the client stays at the replica that had no place for this try.
 	stays bool
+	// Whether a replica that did not answer may accept the refused call.
+	isPartial bool
 }
 
 func (e *Error) Error() string {
@@ -81,6 +83,12 @@ func (e *Error) Is(kind error) bool {
 func lacksPlace(err error, resource string) bool {
 	refusal, ok := errors.AsType[*Error](err)
 	return ok && refusal.Reason == "OVERLOADED" && refusal.Metadata["resource"] == resource
+}
+
+// shutsOut reports whether a refusal says nothing about a job: it is of the worker itself, or of only some replicas.
+func shutsOut(err error) bool {
+	refusal, ok := errors.AsType[*Error](err)
+	return ok && refusal.Is(ErrDenied) && (refusal.Code == "unauthenticated" || refusal.Metadata["right"] == "work" || refusal.isPartial)
 }
 
 func notExecuted(code, reason, message string) *Error {

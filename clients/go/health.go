@@ -71,6 +71,8 @@ func (w *Worker) whyNotReady() string {
 	switch {
 	case w.accepting.Err() != nil:
 		return "it is stopping"
+	case w.isShutOut.Load():
+		return "the cluster refuses it"
 	case w.isCutOff.Load():
 		return "no replica answers"
 	case !w.hasStarted.Load():
@@ -81,9 +83,15 @@ func (w *Worker) whyNotReady() string {
 	return ""
 }
 
+// isOutage includes a refusal of a worker that has worked: a callers file or a token file can be wrong for a while.
+func (w *Worker) isOutage(err error) bool {
+	return errors.Is(err, ErrUnavailable) || (w.hasStarted.Load() && shutsOut(err))
+}
+
 // heard notes for the probe and the next Receive how the worker's latest call has ended.
 func (w *Worker) heard(err error) {
-	isOutage := errors.Is(err, ErrUnavailable)
+	isOutage := w.isOutage(err)
+	w.isShutOut.Store(isOutage && shutsOut(err))
 	w.isCutOff.Store(isOutage)
 	if isOutage {
 		w.keeper.mayHaveEnded.Store(true)

@@ -1,6 +1,7 @@
 package ftqueue
 
 import (
+	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -23,6 +24,7 @@ type lease struct {
 	job            *Job
 	length         time.Duration
 	began, renewed time.Time
+	isWarned       bool
 }
 
 func (k *keeper) hold(job *Job) {
@@ -35,7 +37,7 @@ func (k *keeper) hold(job *Job) {
 		job.earlier = earlier.ended
 	}
 	k.latest[id] = job
-	k.leases[job.Lease] = &lease{job, max(value(job.TimeLeft), time.Second), now, now}
+	k.leases[job.Lease] = &lease{job, max(value(job.TimeLeft), time.Second), now, now, false}
 }
 
 func (k *keeper) drop(job *Job) {
@@ -84,6 +86,16 @@ func (w *Worker) renewLeases() {
 			w.stopCancelled(response.Lost)
 			w.keeper.each(response.Lost, func(l *lease) { l.job.stop(ErrLeaseLost) })
 		}
+	}
+}
+
+// warnOfStaleLeases has a goroutine of its own, because a renewal can take longer than a lease.
+func (w *Worker) warnOfStaleLeases() {
+	for sleep(w.reporting, 100*time.Millisecond) {
+		w.keeper.each(w.keeper.find(func(l *lease) bool { return !l.isWarned && time.Since(l.renewed) > l.length*2/3 }), func(l *lease) {
+			l.isWarned = true
+			l.job.log(slog.LevelWarn, "its lease is not renewed in time: another worker may run it too")
+		})
 	}
 }
 

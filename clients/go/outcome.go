@@ -31,15 +31,23 @@ type ending struct {
 
 func (e *ending) Unwrap() error { return e.error }
 
-// Retry returns an error that fails the attempt, and chooses the delay before the next one: up to 366 days.
+// Retry returns an error that fails the attempt, and chooses the delay before the next one: up to 366 days. A negative one is 1 s.
 func Retry(delay time.Duration, err error) error {
-	return &ending{error: cmp.Or(err, errors.New("retry")), delay: new(max(delay, 0))}
+	return &ending{error: cmp.Or(err, errors.New("retry")), delay: delayOf(delay)}
 }
 
 // Snooze returns an error that runs the job again after up to 366 days, at no cost of an attempt.
-// After the time limit it is an ordinary failure.
+// A negative delay is 1 s. After the time limit it is an ordinary failure.
 func Snooze(delay time.Duration, reason string) error {
-	return &ending{error: errors.New("snoozed: " + reason), delay: new(max(delay, 0)), untried: true, snooze: true}
+	return &ending{error: errors.New("snoozed: " + reason), delay: delayOf(delay), untried: true, snooze: true}
+}
+
+// delayOf keeps a job from spinning if it waits for a time that has passed, such as that of a stale Retry-After.
+func delayOf(delay time.Duration) *time.Duration {
+	if delay < 0 {
+		delay = time.Second
+	}
+	return &delay
 }
 
 // Reject returns an error that makes the job dead at once.
@@ -102,7 +110,7 @@ func (j *Job) excused(err error) error {
 
 // refused rejects the job if another attempt would only repeat its work and get the same refusal.
 func refused(err error) error {
-	if errors.Is(err, ErrInvalidRequest) || errors.Is(err, ErrDenied) || errors.Is(err, ErrUnsupported) ||
+	if errors.Is(err, ErrInvalidRequest) || (errors.Is(err, ErrDenied) && !shutsOut(err)) || errors.Is(err, ErrUnsupported) ||
 		reason(err) == "TOO_MANY_COPIES" || reason(err) == "SIBLINGS_NOT_ALLOWED" {
 		return Reject(err)
 	}

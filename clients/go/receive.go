@@ -60,7 +60,7 @@ func (w *Worker) receiveAll(queues []string, untilEmpty bool) error {
 			queues = after(queues, queues[0])
 		}
 		switch items, err := w.receive(open, free, wait); {
-		case errors.Is(err, ErrUnavailable) || errors.Is(err, ErrFull) || (err != nil && w.receiving.Err() != nil):
+		case w.isOutage(err) || errors.Is(err, ErrFull) || (err != nil && w.receiving.Err() != nil):
 			w.pause(w.accepting, err)
 		case err != nil:
 			return err

@@ -156,7 +156,7 @@ func (j *Job) save(ctx context.Context, request api.SaveRequest, halve func(*api
 			size := cmp.Or(len(value(request.Checkpoint)), s.size)
 			delay, _ := j.nextOffer()
 			return Snooze(min(delay, spaceSnooze), fmt.Sprintf("%s%d bytes: %v", noSpace, size, err))
-		case (errors.Is(err, ErrUnavailable) || reason(err) == "OVERLOADED") && reason(err) != "UPGRADE_UNDER_WAY" && j.worker.pause(ctx, err):
+		case (j.worker.isOutage(err) || reason(err) == "OVERLOADED") && reason(err) != "UPGRADE_UNDER_WAY" && j.worker.pause(ctx, err):
 		default:
 			return j.failed("save", err)
 		}

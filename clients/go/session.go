@@ -4,6 +4,7 @@ import (
 	"context"
 	secret "crypto/rand"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"ftqueue/api"
@@ -101,21 +102,28 @@ func (s *session) tryNamed(ctx context.Context, call api.Call, response any) *Er
 func (s *session) tryAll(ctx context.Context, call api.Call, response any) *Error {
 	result, maybeExecuted := notSent(), false
 	refusals, pause := 0, 50*time.Millisecond
+	// The addresses that have refused the call, by endpoint. One name can stand for all replicas.
+	refusers, isUnsure := map[string][]string{}, false
 	for tries := 1; ctx.Err() == nil; tries++ {
-		err := s.tryOne(ctx, call, response)
+		l, err := s.acquire(ctx)
+		if err == nil {
+			err = s.tryOne(ctx, l, call, response)
+		}
 		if err == nil {
 			return nil
 		}
 		maybeExecuted = maybeExecuted || err.Outcome == OutcomeUnknown
-		if !err.Is(ErrUnavailable) {
-			refusals++
+		isRepeat := false
+		if isOfReplica(err) && !err.Is(ErrUnavailable) {
+			isRepeat, isUnsure = slices.Contains(refusers[l.endpoint], l.address), isUnsure || !l.serves
+			refusals, refusers[l.endpoint] = refusals+1, append(refusers[l.endpoint], l.address)
 		}
 		count, cannotWait := len(s.known()), err.stays && lacksPlace(err, "waits")
 		if cannotWait {
 			// The pause replaces the wait, so that no caller's loop spins.
 			sleep(ctx, min(poll+rand.N(poll), waitOf(call)))
 		}
-		if cannotWait || !isOfReplica(err) || refusals > count || (maybeExecuted && !call.Repeatable) {
+		if cannotWait || !isOfReplica(err) || (isRepeat && refusals > count) || (maybeExecuted && !call.Repeatable) {
 			result = err
 			break
 		}
@@ -131,6 +139,7 @@ func (s *session) tryAll(ctx context.Context, call api.Call, response any) *Erro
 			pause = min(2*pause, time.Second)
 		}
 	}
+	result.isPartial = refusals > 0 && (isUnsure || len(refusers) < len(s.known()))
 	// An invalid request is invalid at every try. But proxies can differ in their limits.
 	isInvalid := result.Is(ErrInvalidRequest) && result.Reason != "REQUEST_TOO_LARGE"
 	if maybeExecuted && result.Outcome == OutcomeNotExecuted && !isInvalid {
@@ -155,11 +164,7 @@ func (s *session) tryGently(ctx context.Context, call api.Call, response any) *E
 	return l.try(ctx, call, response, time.Until(deadline))
 }
 
-func (s *session) tryOne(ctx context.Context, call api.Call, response any) *Error {
-	l, err := s.acquire(ctx)
-	if err != nil {
-		return err
-	}
+func (s *session) tryOne(ctx context.Context, l *link, call api.Call, response any) *Error {
 	defer l.users.Done()
 	if closed := l.conn.Err(); closed != nil {
 		s.leave(l)
@@ -172,7 +177,7 @@ func (s *session) tryOne(ctx context.Context, call api.Call, response any) *Erro
 		timeout = min(timeout, wait+max((timeout-wait)/time.Duration(min(len(s.known()), 3)+1), shortestTry))
 	}
 	end := s.unanswered.begin(call)
-	err = l.try(ctx, call, response, timeout)
+	err := l.try(ctx, call, response, timeout)
 	end(err)
 	if err != nil && (lacksPlace(err, "waits") || lacksPlace(err, "connections")) && s.stays(l) {
 		err.stays = true
@@ -189,9 +194,9 @@ func (s *session) tryOne(ctx context.Context, call api.Call, response any) *Erro
 	return err
 }
 
-// isOfReplica reports whether a new link can help. Another replica may be newer, and credentials are read again.
+// isOfReplica reports whether a new link can help. Another replica may be newer or have another callers file, and credentials are read again.
 func isOfReplica(err *Error) bool {
-	return err.Outcome != OutcomeExecuted && (err.Is(ErrUnavailable) || err.Is(ErrUnsupported) || err.Code == "unauthenticated")
+	return err.Outcome != OutcomeExecuted && (err.Is(ErrUnavailable) || err.Is(ErrUnsupported) || err.Is(ErrDenied))
 }
 
 func waitOf(call api.Call) time.Duration {

@@ -67,8 +67,8 @@ type Worker struct {
 	// When a Receive last found no place to wait. Only the goroutine of Run uses it.
 	crowded time.Time
 	// For the probe.
-	hasStarted, isCutOff atomic.Bool
-	hasToldOfKey         atomic.Bool
+	hasStarted, isCutOff, isShutOut atomic.Bool
+	hasToldOfKey                    atomic.Bool
 	// At a stop, these end in this order.
 	accepting, receiving, working, reporting context.Context
 
@@ -107,7 +107,7 @@ func NewWorker(client *Client, config WorkerConfig) *Worker {
 }
 
 // Run works until ctx ends. Then it lets its jobs finish, and returns nil. Jobs get the values of ctx, but do not end with it.
-// It waits through outages, and returns an error if the cluster refuses the worker. See also [ErrStuck].
+// It waits through outages, and returns an error if the cluster refuses the worker from its start. See also [ErrStuck].
 func (w *Worker) Run(ctx context.Context) error { return w.run(ctx, false) }
 
 // RunUntilEmpty is [Worker.Run], but also returns once no job runs and none is ready.
@@ -185,6 +185,7 @@ func (w *Worker) run(ctx context.Context, untilEmpty bool) error {
 	var helpers sync.WaitGroup
 	helpers.Go(w.limitShutdown)
 	helpers.Go(w.renewLeases)
+	helpers.Go(w.warnOfStaleLeases)
 	helpers.Go(w.watchCancels)
 	helpers.Go(w.sendAcks)
 	flushTracebacks := w.sendTracebacks()
@@ -254,13 +255,13 @@ func notify(signal chan struct{}) {
 	}
 }
 
-// persist repeats a function for as long as the cluster is unavailable.
+// persist repeats a function through an outage.
 func (w *Worker) persist(ctx context.Context, function func() error) error {
 	for {
 		err := function()
 		w.heard(err)
 		// After a forgotten request, the next call has a new name.
-		if isTemporary := errors.Is(err, ErrUnavailable) || reason(err) == "REQUEST_FORGOTTEN"; !isTemporary || !w.pause(ctx, err) {
+		if isTemporary := w.isOutage(err) || reason(err) == "REQUEST_FORGOTTEN"; !isTemporary || !w.pause(ctx, err) {
 			return err
 		}
 	}
