@@ -12,10 +12,10 @@ import atexit
 import contextlib
 import logging
 import os
-import select
 import socket
 import subprocess
 import threading
+import time
 import traceback
 import weakref
 from collections.abc import Iterable
@@ -24,9 +24,10 @@ from typing import Any
 from kombu.exceptions import OperationalError
 
 from .._plain import child
+from . import _celery
 from ._broker import Refused, Unreachable
 from ._declarations import Accepted
-from ._frames import frame, read
+from ._frames import frame, is_readable, read
 from ._leases import Cancelled, Delivery, Lost
 from ._options import Options
 from ._service import Service
@@ -34,6 +35,9 @@ from ._warnings import warn
 
 log = logging.getLogger("ftqueue")
 _ENDED = "the process that receives tasks has ended"
+# Seconds that a warm shutdown waits for its last acks, and that are left of those once a cold shutdown begins.
+_PATIENCE = 300
+_LAST_CALL = 2
 _sockets: weakref.WeakSet[socket.socket] = weakref.WeakSet()
 # By Options.key.
 _agents: dict[object, "Agent"] = {}
@@ -130,10 +134,8 @@ class Line:
         """Only for a line without consumers. It logs the warnings that wait, which nothing else would read."""
         if not self.takes_calls:
             return False
-        readable = select.poll()
-        readable.register(self.stream, select.POLLIN)
         try:
-            while readable.poll(0):
+            while is_readable(self.stream, 0):
                 self.next()
         except Unreachable:
             return False
@@ -191,9 +193,19 @@ class Line:
             for lease in not_begun:
                 self.command("settle", False, lease, "not_begun", "")
             self.command("close")
-            self.stream.settimeout(3 * self._agent.options.client.timeout)
-            while True:
-                self.next()
+            seconds = 3 * self._agent.options.client.timeout
+            self.stream.settimeout(seconds)
+            if not (is_patient := _celery.is_in_warm_shutdown()):
+                # The agent repeats its acks only while this direction is open.
+                with contextlib.suppress(OSError):
+                    self.stream.shutdown(socket.SHUT_WR)
+            deadline = time.monotonic() + max(seconds, _PATIENCE if is_patient else 0)
+            while time.monotonic() < deadline:
+                if is_readable(self.stream, 0.1):
+                    self.next()
+                if is_patient and not _celery.is_in_warm_shutdown():
+                    deadline = min(deadline, time.monotonic() + _LAST_CALL)
+            log.warning("the last tasks are not reported in time, so they can run again")
         self._agent.detach()
 
 

@@ -42,6 +42,15 @@ def is_mingling() -> bool:
     return bool(variables_of("celery.worker.consumer.mingle", "send_hello"))
 
 
+def is_in_warm_shutdown() -> bool:
+    """Whether the call comes from a worker's warm shutdown, and no cold one has followed."""
+    if not variables_of("celery.worker.worker", "stop"):
+        return False
+    # It can be the exit code 0.
+    cold = sys.modules["celery.worker.state"].should_terminate
+    return cold is None or cold is False
+
+
 def result_expires() -> float | None:
     """In seconds, if rpc:// is storing a result, and results expire."""
     storing = variables_of("celery.backends.rpc", "store_result")

@@ -25,6 +25,8 @@ _DEFAULT_PREFETCH = 1000
 _LINGER = 0.005
 # Seconds that a Receive waits until half of the prefetch count is free. A call costs more than a short task.
 _GATHER = 0.003
+# Seconds between two tries of a call, and between two warnings.
+PAUSE = 0.5
 _WARN_EVERY = 10
 # Seconds that a Receive waits for items. In an outage it must give up, with its timeout, before a default lease ends.
 _WAIT = 8
@@ -159,18 +161,28 @@ class Leases:
             self._has_capacity.notify_all()
             self._has_ended.notify()
 
-    def close(self, broker: Broker, fate: Fate, why: str) -> None:
-        """After `stop`: gives back what the consumer still has, and tries once to report everything to `broker`."""
+    def close(self, broker: Broker, fate: Fate, why: str, gives_up: Callable[[], bool] = lambda: True) -> None:
+        """After `stop`: gives back what the consumer still has, and reports everything to `broker`.
+
+        If a task has ended, it tries again until `gives_up`, which also makes the pause.
+        """
         # One of them may just have got items.
         for receiver in self._receivers:
             receiver.join(1)
         with self._lock:
             self.settle(list(self._held), fate, why)
             ended = self._ended.copy()
-        try:
-            _report(broker, ended)
-        except _FAILURES as error:
-            self._tell(f"cannot report the last tasks, so they can run again: {error}")
+        finished = sum(fate not in ("not_begun", "untried") for fate, _ in ended.values())
+        self._warned = -math.inf
+        while True:
+            try:
+                _report(broker, ended)
+                return
+            except _FAILURES as error:
+                if not finished or gives_up():
+                    self._tell(f"cannot report the last tasks, so they can run again: {error}")
+                    return
+                self._warn(f"the shutdown waits to ack finished tasks ({finished}); a cold shutdown ends it: {error}")
 
     def _receive_from(self, queues: list[str], pause: float) -> None:
         while True:
@@ -345,11 +357,15 @@ class Leases:
 
     def _failed(self, what: str, error: Exception) -> None:
         self._was_cut_off |= isinstance(error, Unavailable)
-        if time.monotonic() > self._warned + _WARN_EVERY and not self._stopped.is_set():
-            self._warned = time.monotonic()
-            self._tell(f"{what}, trying again: {error}")
+        if not self._stopped.is_set():
+            self._warn(f"{what}, trying again: {error}")
         # A refusal is immediate, so retrying without a pause would spin.
-        self._stopped.wait(0.5)
+        self._stopped.wait(PAUSE)
+
+    def _warn(self, message: str) -> None:
+        if time.monotonic() > self._warned + _WARN_EVERY:
+            self._warned = time.monotonic()
+            self._tell(message)
 
 
 def _report(broker: Broker, ended: dict[int, tuple[Fate, str]]) -> None:

@@ -12,8 +12,8 @@ from kombu.exceptions import OperationalError
 from ..values import NewItem
 from ._broker import Broker, Fate, Unreachable
 from ._declarations import Declaration, Keeper
-from ._frames import frame, read
-from ._leases import Leases
+from ._frames import frame, is_readable, read
+from ._leases import PAUSE, Leases
 from ._options import Options
 from ._outbox import Outbox
 
@@ -104,8 +104,11 @@ class Service:
         self._broker.client.close()
         last = Broker(self._options)
         with last.client:
-            for leases in self._leases.values():
-                leases.close(last, fate, why)
+            if tasks := self._leases.get(False):
+                # After `close`, the stream is readable only once the other end waits no longer.
+                tasks.close(last, fate, why, lambda: is_readable(self._stream, PAUSE))
+            if no_ack := self._leases.get(True):
+                no_ack.close(last, fate, why)
             for queue in self._temporary:
                 last.discard(queue)
 

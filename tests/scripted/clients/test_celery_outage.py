@@ -1,0 +1,69 @@
+"""Celery workers while the cluster is down, or refuses them."""
+
+import contextlib
+import signal
+
+import pytest
+from celery_site import Site
+from processes import wait_for
+from serving import Replicas
+
+
+@pytest.fixture
+def site(binary, tmp_path):
+    """With a replica of its own."""
+    with Replicas(binary, tmp_path, 1) as replicas, contextlib.ExitStack() as cleanup:
+        site = Site(replicas, cleanup)
+        site.configure(broker_transport_options={"timeout": 2})
+        yield site
+
+
+def logged(worker, words):
+    return [line for line in worker.said("logged") if words in line]
+
+
+def stopped_with_an_ack_to_send(site, pool="prefork"):
+    worker = site.worker("--pool", pool, LOG_FTQUEUE="1")
+    site.send("note", "once", 3)
+    wait_for("the start", lambda: worker.said("started"))
+    site.replicas.kill(0)
+    worker.process.terminate()
+    wait_for("the first try", lambda: logged(worker, "the shutdown waits") or worker.process.poll() is not None)
+    assert worker.said("finished") == ["once"]
+    assert worker.process.poll() is None
+    return worker
+
+
+@pytest.mark.parametrize("pool", ["prefork", "gevent"])
+def test_a_warm_shutdown_acks_its_tasks_after_the_outage(site, pool):
+    worker = stopped_with_an_ack_to_send(site, pool)
+    site.replicas.start(0)
+    assert worker.ended() == 0
+    assert site.counts() == {}
+
+
+@pytest.mark.parametrize("pool", ["prefork", "gevent"])
+def test_a_cold_shutdown_ends_the_wait_for_acks(site, pool):
+    worker = stopped_with_an_ack_to_send(site, pool)
+    worker.process.send_signal(signal.SIGQUIT)
+    worker.ended()
+    assert logged(worker, "can run again")
+
+
+def test_an_agent_does_not_wait_for_acks_after_its_worker_is_killed(site):
+    worker = stopped_with_an_ack_to_send(site)
+    worker.process.kill()
+    # The agent has the worker's output too.
+    worker.ended()
+
+
+def test_the_wait_for_acks_has_an_end(site, monkeypatch, caplog):
+    monkeypatch.setattr("ftqueue.celery._celery.is_in_warm_shutdown", lambda: True)
+    monkeypatch.setattr("ftqueue.celery._agent._PATIENCE", 1)
+    with site.app.connection_for_read() as connection, connection.SimpleQueue("celery") as queue:
+        queue.put("hello")
+        message = queue.get(timeout=60)
+        site.replicas.kill(0)
+        message.ack()
+    assert "the shutdown waits" in caplog.text
+    assert "can run again" in caplog.messages[-1]
