@@ -2,9 +2,11 @@
 
 import contextlib
 import signal
+import time
 
 import pytest
 from celery_site import Site
+from ftqueue.testing import Cluster
 from processes import wait_for
 from serving import Replicas
 
@@ -67,3 +69,16 @@ def test_the_wait_for_acks_has_an_end(site, monkeypatch, caplog):
         message.ack()
     assert "the shutdown waits" in caplog.text
     assert "can run again" in caplog.messages[-1]
+
+
+@pytest.mark.parametrize("outage", [Cluster.kill, Cluster.pause])
+def test_an_idle_worker_does_not_wait_for_the_cluster(site, outage):
+    site.configure()
+    worker = site.worker()
+    assert site.ask("ping")
+    outage(site.replicas, 0)
+    began = time.monotonic()
+    worker.process.terminate()
+    assert worker.ended() == 0
+    # It takes 3 s and Celery's own time. Calls that each waited for their timeout would take 11 s.
+    assert time.monotonic() - began < 9

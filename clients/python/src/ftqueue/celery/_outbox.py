@@ -41,12 +41,12 @@ class Outbox:
                 self._take()
             self._changed.notify()
 
-    def close(self, seconds: float) -> None:
-        """Waits at most this long until all is sent."""
+    def close(self) -> None:
+        """Waits until all is sent."""
         with self._changed:
             self._is_closed = True
             self._changed.notify()
-        self._sender.join(seconds)
+        self._sender.join()
 
     def _send_until_closed(self) -> None:
         while True:

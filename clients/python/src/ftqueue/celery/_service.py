@@ -4,7 +4,8 @@ import contextlib
 import functools
 import socket
 import threading
-from collections.abc import Iterable
+import time
+from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 
 from kombu.exceptions import OperationalError
@@ -17,8 +18,10 @@ from ._leases import PAUSE, Leases
 from ._options import Options
 from ._outbox import Outbox
 
-# Seconds that closing waits for the last events.
+# Seconds that closing waits for what can be lost, such as the last events.
 _FLUSH = 3
+# Seconds for which no line does so after such a wait has run out. Celery closes its channels one after another.
+_AFTER_FAILURE = 10
 
 
 class Service:
@@ -26,6 +29,8 @@ class Service:
 
     Each line has a client of its own, because only closing the client ends a Receive that waits.
     """
+
+    _impatient_until = 0.0
 
     def __init__(self, options: Options, worker: str, stream: socket.socket, calls: socket.socket) -> None:
         self._options, self._worker, self._stream, self._calls = options, worker, stream, calls
@@ -95,7 +100,7 @@ class Service:
 
     def _close(self, fate: Fate, why: str) -> None:
         if "_outbox" in vars(self):
-            self._outbox.close(_FLUSH)
+            self._wait_briefly(self._outbox.close)
         if "_keeper" in vars(self):
             self._keeper.close()
         for leases in self._leases.values():
@@ -107,10 +112,22 @@ class Service:
             if tasks := self._leases.get(False):
                 # After `close`, the stream is readable only once the other end waits no longer.
                 tasks.close(last, fate, why, lambda: is_readable(self._stream, PAUSE))
-            if no_ack := self._leases.get(True):
-                no_ack.close(last, fate, why)
-            for queue in self._temporary:
-                last.discard(queue)
+            self._wait_briefly(lambda: self._tidy(last, fate, why))
+
+    def _tidy(self, broker: Broker, fate: Fate, why: str) -> None:
+        if no_ack := self._leases.get(True):
+            no_ack.close(broker, fate, why)
+        for queue in self._temporary:
+            broker.discard(queue)
+
+    @classmethod
+    def _wait_briefly(cls, work: Callable[[], None]) -> None:
+        thread = threading.Thread(target=work, daemon=True)
+        thread.start()
+        if time.monotonic() >= cls._impatient_until:
+            thread.join(_FLUSH)
+            if thread.is_alive():
+                cls._impatient_until = time.monotonic() + _AFTER_FAILURE
 
     def _answer_calls(self) -> None:
         with self._calls, contextlib.suppress(OSError, EOFError):
