@@ -2,11 +2,13 @@
 
 import contextlib
 import signal
+import subprocess
 import time
 
 import pytest
 from celery_site import Site
 from ftqueue.testing import Cluster
+from kombu.exceptions import OperationalError
 from processes import wait_for
 from serving import Replicas
 
@@ -82,3 +84,57 @@ def test_an_idle_worker_does_not_wait_for_the_cluster(site, outage):
     assert worker.ended() == 0
     # It takes 3 s and Celery's own time. Calls that each waited for their timeout would take 11 s.
     assert time.monotonic() - began < 9
+
+
+@pytest.mark.parametrize(
+    ("fault", "reason"),
+    [("unknown caller", "TOKEN_INVALID"), ("no permission", "RIGHT_MISSING"), ("no token", "expected one token")],
+)
+def test_a_refused_worker_keeps_its_task_and_goes_on_by_itself(binary, tmp_path, fault, reason):
+    with Cluster(1, program=binary, secure=True) as cluster, contextlib.ExitStack() as cleanup:
+        site, admin = Site(cluster, cleanup), cluster.client()
+        callers, token_file = cluster.folder / "certs/callers.toml", tmp_path / "token"
+        token = subprocess.run([binary, "token", "shop"], capture_output=True, text=True, check=True)
+        others = callers.read_text()
+
+        def allow(*lines):
+            (new := callers.with_suffix(".new")).write_text("\n".join([others, *lines]))
+            new.replace(callers)
+
+        def mend():
+            token_file.write_text(token.stdout)
+            allow(token.stderr, 'push = ["*"]', 'work = ["*"]')
+
+        def is_sent():
+            with contextlib.suppress(OperationalError):
+                return site.send("note", "slow", 600)
+
+        mend()
+        options = {"tls_ca": cluster.options["tls_ca"], "token_file": str(token_file), "lease": 12}
+        site.configure(broker_transport_options=options)
+        wait_for("the caller", is_sent)
+        worker = site.worker("-c3", LOG_FTQUEUE="1")
+        wait_for("the start", lambda: worker.said("started"))
+        [slow] = admin.list_items(site.queue)
+
+        if fault == "no token":
+            token_file.write_text("")
+            # The file is read for each new connection.
+            cluster.kill(0)
+            cluster.start(0)
+            cluster.wait()
+        else:
+            allow(*([token.stderr] if fault == "no permission" else []))
+        wait_for("the end of the lease", lambda: admin.get_queue(site.queue).ready)
+        wait_for("the reason", lambda: any(reason in line for line in logged(worker, "trying again")))
+        # Otherwise the usual renewal could come before the next Receive by luck.
+        worker.process.send_signal(signal.SIGSTOP)
+        mend()
+        wait_for("the lease", lambda: admin.get_queue(site.queue).leased)
+        worker.process.send_signal(signal.SIGCONT)
+        site.send("note", "next")
+        wait_for("the next task", lambda: worker.said("finished"))
+        # To a caller without the permission `work`, the replicas report its leases as lost.
+        if fault != "no permission":
+            assert [item.attempts for item in admin.list_items(site.queue) if item.id == slow.id] == [1]
+            assert worker.said("started") == ["slow", "next"]

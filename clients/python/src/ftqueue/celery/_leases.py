@@ -12,7 +12,7 @@ from kombu.exceptions import OperationalError
 
 from .._cancellations import Cancellations
 from .._renewer import is_stopped
-from ..errors import Error, Unavailable
+from ..errors import Denied, Error, Unavailable
 from ..values import Item
 from ._broker import Broker, Fate, Unreachable
 
@@ -356,7 +356,8 @@ class Leases:
                 self._ended.pop(lease, None)
 
     def _failed(self, what: str, error: Exception) -> None:
-        self._was_cut_off |= isinstance(error, Unavailable)
+        # Leases also end while the replicas refuse this caller.
+        self._was_cut_off |= isinstance(error, Unavailable | Denied)
         if not self._stopped.is_set():
             self._warn(f"{what}, trying again: {error}")
         # A refusal is immediate, so retrying without a pause would spin.
