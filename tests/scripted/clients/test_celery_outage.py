@@ -12,6 +12,8 @@ from kombu.exceptions import OperationalError
 from processes import wait_for
 from serving import Replicas
 
+OVERDUE = "another worker may run it too"
+
 
 @pytest.fixture
 def site(binary, tmp_path):
@@ -84,6 +86,20 @@ def test_an_idle_worker_does_not_wait_for_the_cluster(site, outage):
     assert worker.ended() == 0
     # It takes 3 s and Celery's own time. Calls that each waited for their timeout would take 11 s.
     assert time.monotonic() - began < 9
+
+
+def test_a_worker_warns_once_for_each_running_task_whose_lease_is_not_renewed(site):
+    site.configure()
+    worker = site.worker(LOG_FTQUEUE="1")
+    for name, seconds in [("renewed", 4), ("running", 5), ("next", 4), ("prefetched", 600), ("never", 0)]:
+        site.send("note", name, seconds)
+    ids = sorted(item["id"] for item in site.items())
+    wait_for("the start", lambda: "running" in worker.said("started"))
+    assert not logged(worker, OVERDUE)
+    site.replicas.kill(0)
+    wait_for("the warnings", lambda: len(logged(worker, OVERDUE)) >= 3)
+    assert [line.partition(" of ")[0] for line in logged(worker, OVERDUE)] == [f"job {id}" for id in ids[1:4]]
+    assert worker.said("finished") == ["renewed", "running", "next"]
 
 
 @pytest.mark.parametrize(

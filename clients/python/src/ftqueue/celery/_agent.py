@@ -28,7 +28,7 @@ from . import _celery
 from ._broker import Refused, Unreachable
 from ._declarations import Accepted
 from ._frames import frame, is_readable, read
-from ._leases import Cancelled, Delivery, Lost
+from ._leases import Cancelled, Delivery, Lost, Overdue
 from ._options import Options
 from ._service import Service
 from ._warnings import warn
@@ -149,10 +149,10 @@ class Line:
         except OSError as error:
             raise Unreachable(_ENDED) from error
 
-    def next(self) -> Delivery | Cancelled | Lost | Accepted | None:
+    def next(self) -> Delivery | Cancelled | Lost | Overdue | Accepted | None:
         """Reads one message. A warning is logged."""
         try:
-            message: Delivery | Cancelled | Lost | Accepted | Refused | str = read(self.stream)
+            message: Delivery | Cancelled | Lost | Overdue | Accepted | Refused | str = read(self.stream)
         except (OSError, EOFError) as error:
             raise Unreachable(_ENDED) from error
         if isinstance(message, str):

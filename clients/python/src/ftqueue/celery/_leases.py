@@ -59,6 +59,12 @@ class Lost(NamedTuple):
     id: int
 
 
+class Overdue(NamedTuple):
+    """Two thirds of these leases have passed without a renewal. Each comes with its item's queue and id."""
+
+    leases: dict[int, tuple[str, int]]
+
+
 class Leases:
     """Keeps a consumer supplied up to its prefetch count. No method but `close` waits for the replicas.
 
@@ -78,7 +84,7 @@ class Leases:
         order: str,
         no_ack: bool,
         deliver: Callable[[list[Delivery]], None],
-        tell: Callable[[str | Cancelled | Lost], object],
+        tell: Callable[[str | Cancelled | Lost | Overdue], object],
     ) -> None:
         self._broker, self._worker, self._deliver, self._tell = broker, worker, deliver, tell
         self._order = order
@@ -99,8 +105,9 @@ class Leases:
         self._held: dict[int, Item] = {}
         self._lost: set[int] = set()
         self._cancelled: set[int] = set()
-        # When each held item was received.
+        # When each held item was received, and when all were last renewed.
         self._received: dict[int, float] = {}
+        self._renewed = 0.0
         # Leases whose ack or release the replicas have not confirmed yet.
         self._ended: dict[int, tuple[Fate, str]] = {}
         self._sending: set[int] = set()
@@ -109,7 +116,7 @@ class Leases:
         self._was_cut_off = False
         self._warned = -math.inf
         self._cancellations = Cancellations(broker.client, self._watched, self._were_cancelled, self._were_lost)
-        for loop in (self._renew_until_stopped, self._report_until_stopped):
+        for loop in (self._renew_until_stopped, self._report_until_stopped, self._note_overdue_until_stopped):
             threading.Thread(target=loop, daemon=True).start()
 
     def prefetch(self, count: int) -> None:
@@ -293,9 +300,18 @@ class Leases:
                 due = 0
                 continue
             with self._lock:
+                self._renewed = time.monotonic()
                 lost = [lease for lease in lost if lease in self._held and lease not in self._lost]
                 self._lost.update(lost)
             self._cancellations.explain(lost)
+
+    def _note_overdue_until_stopped(self) -> None:
+        """A renewal can hang for longer than a lease. The news is repeated, because a prefetched task can begin later."""
+        while not self._stopped.wait(min(self._lease / 6, 1)):
+            before = time.monotonic() - self._lease * 2 / 3
+            with self._lock:
+                if self._renewed < before and (late := [it for it, since in self._watched().items() if since < before]):
+                    self._tell(Overdue({lease: (self._held[lease].queue, self._held[lease].id) for lease in late}))
 
     def _watched(self) -> dict[int, float]:
         if self._stopped.is_set():

@@ -22,7 +22,7 @@ from ._agent import Agent, Line
 from ._broker import Broker, Fate, Refused, Unreachable
 from ._callers import variables_of
 from ._declarations import Accepted, Declaration
-from ._leases import Cancelled, Lost
+from ._leases import Cancelled, Lost, Overdue
 from ._options import QUEUE_ORDERS, Options
 from ._probe import check_listening
 from ._routing import SentTask, route
@@ -69,6 +69,8 @@ class Channel(virtual.Channel):
         self._fetched: set[int] = set()
         # Celery's requests for the former. They tell at the end which tasks have not begun.
         self._requests: dict[int, Any] = {}
+        # The delivered leases that the log has called overdue.
+        self._warned: set[int] = set()
 
     def basic_publish(self, message: dict[str, Any], exchange: str, routing_key: str, **_: Any) -> None:
         message["properties"]["delivery_info"].update(exchange=exchange, routing_key=routing_key)
@@ -292,6 +294,9 @@ class Channel(virtual.Channel):
         if isinstance(delivery, Lost):
             self._lost(delivery)
             return False
+        if isinstance(delivery, Overdue):
+            self._overdue(delivery)
+            return False
         # The agent has given back the items of a cancelled subscription.
         if not delivery or not (subscription := self._subscriptions.get(delivery.subscription)):
             return False
@@ -307,6 +312,13 @@ class Channel(virtual.Channel):
             self._settle(item.lease, "not_begun")
             consequence = "its task does not start here; if that was its last attempt, it is dead until you retry it"
         log.warning("the lease of job %d of %s is lost: %s", item.id, item.queue, consequence)
+
+    def _overdue(self, overdue: Overdue) -> None:
+        for lease, (queue, id) in overdue.leases.items():
+            is_prefetched = lease in self._requests and not self._requests[lease].time_start
+            if lease in self._delivered and not is_prefetched and lease not in self._warned:
+                self._warned.add(lease)
+                log.warning("job %d of %s goes on without a renewed lease: another worker may run it too", id, queue)
 
     def _accepted(self, queue: str) -> None:
         log.info("the cluster now accepts the subscriptions of %r", queue)
@@ -370,6 +382,7 @@ class Channel(virtual.Channel):
 
     def _settle(self, lease: int, fate: Fate, why: str = "") -> None:
         self._requests.pop(lease, None)
+        self._warned.discard(lease)
         if lease in self._fetched:
             self._fetched.remove(lease)
             self._call("settle", [lease], fate, why)
