@@ -12,7 +12,6 @@ import (
 	"maps"
 	"regexp"
 	"slices"
-	"sync"
 
 	"ftqueue/api"
 )
@@ -23,8 +22,6 @@ type Client struct {
 	API    api.Client
 	config Config
 	close  func()
-	// When a read of each queue was last refused.
-	unreadable sync.Map
 }
 
 // NewClient checks the settings and their files. It connects at the first call.

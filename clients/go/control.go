@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
-	"time"
 
 	"ftqueue/api"
 )
@@ -18,51 +16,22 @@ type JobRef struct {
 	Key   string
 	// Scope is the task or topic that has the Key. It counts only with [Config.Defaults]. If empty, any can have it.
 	Scope string
-	// The task that must have the ID, and its topics. They are in one string, so that JobRef stays comparable.
-	task, topics string
 }
 
-// ByID names a job of the task. A job of another task counts as none, if the caller has the permission read on the queue.
-func (t Task[A]) ByID(id uint64) JobRef {
-	return JobRef{Queue: t.spec.defaults.Queue, ID: id, task: t.Name(), topics: strings.Join(t.spec.topics, "\x00")}
-}
+// ByID names a job in the task's queue.
+func (t Task[A]) ByID(id uint64) JobRef { return JobRef{Queue: t.spec.defaults.Queue, ID: id} }
 
 // ByKey names a job in the task's queue by its deduplication key.
 func (t Task[A]) ByKey(key string) JobRef {
 	return JobRef{Queue: t.spec.defaults.Queue, Key: key, Scope: t.spec.keyScope()}
 }
 
-// excludes reports whether the item is another task's. One that names no task can be any task's.
-func (r JobRef) excludes(item api.Item) bool {
-	if item.Topic != "" {
-		return r.task != "" && !matches(strings.Split(r.topics, "\x00"), item.Topic)
-	}
-	return r.task != "" && cmp.Or(item.Headers[taskHeader], r.task) != r.task
-}
-
-// checkTask fails as for a missing job if the ID is another task's. A caller that can change jobs need not be able to read them.
-func (c *Client) checkTask(ctx context.Context, r JobRef) error {
-	// Each refusal costs a connection to every replica, and a line in its audit log.
-	if last, ok := c.unreadable.Load(r.Queue); r.task == "" || (ok && time.Since(last.(time.Time)) < time.Minute) {
-		return nil
-	}
-	response, err := c.API.GetItem(ctx, api.GetItemRequest{Queue: r.Queue, ID: &r.ID})
-	switch {
-	case reason(err) == "RIGHT_MISSING":
-		c.unreadable.Store(r.Queue, time.Now())
-		return nil
-	case err == nil && r.excludes(response.Item):
-		return notExecuted("not_found", "ITEM_NOT_FOUND", fmt.Sprintf("queue %q has no job %d of task %s", r.Queue, r.ID, r.task))
-	}
-	return unless(err, ErrNotFound)
-}
-
-func (c *Client) target(ctx context.Context, r JobRef) (id *uint64, key *string, err error) {
+func (r JobRef) target() (id *uint64, key *string, err error) {
 	switch {
 	case (r.ID == 0) == (r.Key == ""):
 		return nil, nil, invalid("name a job either by a key, or by an id other than 0, which a skipped send returns")
 	case r.ID != 0:
-		return &r.ID, nil, c.checkTask(ctx, r)
+		return &r.ID, nil, nil
 	}
 	return nil, new(shortened(r.Key)), nil
 }
@@ -70,7 +39,7 @@ func (c *Client) target(ctx context.Context, r JobRef) (id *uint64, key *string,
 // Cancel makes a job dead, and stops it if it runs. Its children go on. By key, it cancels all jobs with that key.
 // It reports whether there was a job to cancel.
 func (c *Client) Cancel(ctx context.Context, job JobRef) (cancelled bool, err error) {
-	_, key, err := c.target(ctx, job)
+	_, key, err := job.target()
 	scope := c.scopeOf(job)
 	search := api.FindItemsRequest{Queue: job.Queue, IDsOnly: scope == "", Filter: &api.ItemFilter{
 		Key: value(key), States: []api.State{api.StateReady, api.StateDelayed, api.StateLeased},
@@ -127,7 +96,7 @@ func (c *Client) RetryFlow(ctx context.Context, job JobRef) (FlowChange, error) 
 	}
 	f := finder{spec: spec{defaults: NewJob{Queue: job.Queue}}, ctx: ctx, client: c}
 	letter := f.locateLetter(filter, c.scopeOf(job))
-	if letter == nil || job.excludes(*letter) {
+	if letter == nil {
 		return sum, cmp.Or(f.err, err)
 	}
 	if letter.State != api.StateReady {
@@ -145,7 +114,7 @@ func (c *Client) RestartFlow(ctx context.Context, job JobRef) (FlowChange, error
 
 func (c *Client) changeFlow(ctx context.Context, job JobRef, action api.FlowAction) (sum FlowChange, err error) {
 	request := api.ChangeFlowRequest{Queue: job.Queue, Action: action, KeyScope: c.scopeOf(job)}
-	request.ID, request.Key, err = c.target(ctx, job)
+	request.ID, request.Key, err = job.target()
 	for more := true; more && err == nil; more = request.PageToken != "" {
 		var response *api.ChangeFlowResponse
 		response, err = c.API.ChangeFlow(ctx, request)

@@ -48,7 +48,7 @@ func (s Signal[T]) Send(ctx context.Context, client *Client, job JobRef, value T
 	if request.Body, err = marshal(value); err != nil {
 		return false, invalid("cannot encode the signal %q: %v", s.name, err)
 	}
-	if request.ID, request.Key, err = client.target(ctx, job); err != nil {
+	if request.ID, request.Key, err = job.target(); err != nil {
 		return false, err
 	}
 	response, err := client.API.SendSignal(ctx, request)

@@ -179,10 +179,8 @@ func (w *Worker) register(h *handler) {
 	w.handlers[h.defaults.Task] = h
 }
 
-func (h *handler) matches(topic string) bool { return matches(h.topics, topic) }
-
-func matches(patterns []string, topic string) bool {
-	return slices.ContainsFunc(patterns, func(pattern string) bool {
+func (h *handler) matches(topic string) bool {
+	return slices.ContainsFunc(h.topics, func(pattern string) bool {
 		prefix, wild := strings.CutSuffix(pattern, "*")
 		return topic == pattern || (wild && strings.HasPrefix(topic, prefix))
 	})

@@ -46,7 +46,6 @@ class _Wire:
         self._replica = replica
         self.names = Names()
         self.unanswered = Unanswered()
-        self.unreadable: set[str] = set()
         self.replicas = self
 
     @property

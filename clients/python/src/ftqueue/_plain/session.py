@@ -38,8 +38,6 @@ class Shared:
 
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
-        # The queues that the caller was refused to read. Each further look would go to all replicas, and into their logs.
-        self.unreadable: set[str] = set()
         # Entries inherited through a fork stay: closing them here could disturb the parent's connections.
         self._by_process: dict[tuple[int, int], Connections] = {}
 

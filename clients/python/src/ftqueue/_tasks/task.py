@@ -17,15 +17,14 @@ from .._flows.values import BATCH, Joined
 from .._json.hints import signature_of
 from .._json.notes import to_text
 from .._json.write import write
-from .._plain import convert, find, flows, letters, queues
+from .._plain import convert, find, flows, queues
 from .._plain.steps import Steps, run, run_async
 from ..client import AsyncClient, Client
-from ..errors import Denied, Error, Full, NotFound, Unsupported
+from ..errors import Error, Full, NotFound
 from ..values import Failure, Filter, Item, ItemOptions, NewItem, Scoped, Seconds, key_within
-from . import limits, parts, results
+from . import limits, parts
 from .arguments import HEADER, Codec, ReturnCodec, passed_on
 from .declared import Declared
-from .events import matches
 from .hooks import Hook, Send, around_send, has_hooks
 from .job import Job
 from .lifespan import Lifespan
@@ -229,8 +228,6 @@ class Task(Generic[P]):
     def cancel(self, id: int | None = None, *, key: str | None = None, with_children: bool = True) -> int:
         """Cancels the job with this id, or all with this key. Returns how many jobs that were: 0 if none is left.
 
-        The id of another task's job names no job, here and for `retry` and `signal`. That check needs the permission `read`.
-
         Args:
             with_children: Also their descendants, as `Client.cancel_flow` does. Otherwise those go on.
         """
@@ -331,31 +328,9 @@ class Task(Generic[P]):
             self._app.client._session, self.queue, id, self._stored(key), self._scope_to_find, self.keep_result
         )
 
-    def _check_owner(self, id: int | None, *, with_letters: bool = False) -> Steps[None]:
-        """Raises `NotFound` for another task's job. A caller that can change jobs but not read them goes unchecked."""
-        session, job = self._app.client._session, None
-        if not id or self.queue in session.shared.unreadable:
-            return
-        try:
-            job = yield from results.get(session, self.queue, id=id)
-            if not job and with_letters:
-                job = yield from letters.locate(session, self.queue, id=id)
-        except (Denied, Unsupported) as error:
-            if error.code == "PERMISSION_DENIED":
-                session.shared.unreadable.add(self.queue)
-        if job and not self._owns(job):
-            message = f"job {id} of queue {self.queue!r} is not of the task {self.name}"
-            raise NotFound(message, code="NOT_FOUND", reason="ITEM_NOT_FOUND", outcome="not_executed")
-
-    def _owns(self, job: Item) -> bool:
-        if job.topic:
-            return any(matches(pattern, job.topic) for pattern in self.topics)
-        return job.headers.get(HEADER, self.name) == self.name
-
     def _retry(self, id: int | None, key: str | None, from_start: bool) -> Steps[int]:
-        session, which = self._app.client._session, flows.which(id, self._stored(key), self._scope_to_find)
-        yield from self._check_owner(id, with_letters=True)
-        retried, skipped = yield from flows.retry(session, self.queue, which, from_start)
+        session, key, scope = self._app.client._session, self._stored(key), self._scope_to_find
+        retried, skipped = yield from flows.retry(session, self.queue, flows.which(id, key, scope), from_start)
         if skipped:
             why = queues.why_skipped(self.queue, skipped)
             raise Error(
@@ -367,17 +342,12 @@ class Task(Generic[P]):
         id, key = (None, self._stored(job)) if isinstance(job, str) else (job, None)
         body = to_text(write(value)[0]).encode(errors="backslashreplace")
         session, scope = self._app.client._session, self._scope_to_find
-        sending = flows.send_signal(
-            session, self.queue, id, name, body, key=key, key_scope=scope, request_id=request_id
-        )
-        yield from self._check_owner(id)
-        return (yield from sending)
+        return flows.send_signal(session, self.queue, id, name, body, key=key, key_scope=scope, request_id=request_id)
 
     def _cancel(self, id: int | None, key: str | None, with_children: bool) -> Steps[int]:
         session, key, scope = self._app.client._session, self._stored(key), self._scope_to_find
         which, jobs = flows.which(id, key, scope), list[Item]()
         with contextlib.suppress(NotFound):
-            yield from self._check_owner(id)
             if with_children:
                 return (yield from flows.cancel_flow(session, self.queue, **which))
             if id is None:
