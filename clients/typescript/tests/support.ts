@@ -77,7 +77,9 @@ function firstNewField(value: unknown, path = ""): string | undefined {
 export async function olderReplica(endpoints: string[]): Promise<string> {
   const headers = { "content-type": "application/json" };
   const server = http2.createServer(async (request, response) => {
-    const body = await text(request);
+    // A worker that ends cancels its calls.
+    const body = await text(request).catch(() => "");
+    if (!body) return;
     const field = firstNewField(JSON.parse(body));
     const message = `the request cannot be read: ${field} is unknown: the body must be an object with fields among …`;
     const refuse = (status: number, code: string, reason: string) =>
