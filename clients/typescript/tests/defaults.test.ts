@@ -36,24 +36,6 @@ onBoth("each task has its own keys, also for results, signals, cancels and retri
   assert.deepEqual([await one.result(SEVEN, NOW), await other.result(SEVEN, NOW)], ["one 1", "other 2"]);
 });
 
-onBoth("a task changes no job of another task by its id", async (app) => {
-  const [one, other] = [app.task("one"), app.task("other")];
-  const [id, missing] = [await other.send({}), { code: "NOT_FOUND", reason: "ITEM_NOT_FOUND" }];
-  for (const children of [true, false]) await assert.rejects(one.cancel(id, { children }), missing);
-  await assert.rejects(one.signal(id, "go", 1), missing);
-  assert.equal(await other.cancel(id), 1);
-  for (const fromStart of [true, false]) await assert.rejects(one.retry(id, { fromStart }), missing);
-  assert.equal(await other.retry(id), 1);
-});
-
-onBoth("an event belongs to the task that handles it", async (app) => {
-  const [one, audit] = [app.task("one"), app.task("audit", () => {}, { topics: ["owned"] })];
-  await app.declare();
-  await app.publish("owned", {});
-  await assert.rejects(one.cancel(1n), { reason: "ITEM_NOT_FOUND" });
-  assert.equal(await audit.cancel(1n), 1);
-});
-
 onBoth("the dead-letter queue is created, and a key finds only the dead letter of its task", async (app, run) => {
   const [one, other] = ["one", "other"].map((name) => app.task(name, () => Promise.reject(new Reject(name)), KEPT));
   assert(one && other);
@@ -131,7 +113,6 @@ test("a task retries its dead letter", async () => {
   await app.run({ untilEmpty: true });
   const tasks = async () => (await app.client.call("ListItems", { queue })).items.map((item) => item.task);
   assert.deepEqual([await tasks(), await mail.retry(SEVEN), await tasks()], [[], 1, ["mail"]]);
-  await assert.rejects(mail.retry(second), { code: "NOT_FOUND" });
   assert.deepEqual([await sms.retry(second), await tasks()], [1, ["mail", "sms"]]);
   await assert.rejects(sms.retry(second), { code: "NOT_FOUND" });
 });

@@ -53,18 +53,6 @@ for (const [code, right] of [
   });
 }
 
-test("a caller that cannot read still cancels by id, and is denied only once", async () => {
-  const { app } = newApp();
-  new Fake(app);
-  const task = app.task("task");
-  const call = app.client.call.bind(app.client);
-  let denials = 0;
-  app.client.call = (method, request) =>
-    method === "GetItem" && ++denials ? Promise.reject(new CallError("no", "PERMISSION_DENIED", "")) : call(method, request);
-  for (const id of await task.sendMany([{}, {}])) assert.equal(await task.cancel(id), 1);
-  assert.equal(denials, 1);
-});
-
 test("a time limit stands still while a step is saved", async () => {
   const { app } = newApp();
   const fake = new Fake(app);

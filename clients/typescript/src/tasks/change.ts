@@ -2,7 +2,7 @@
 
 import type { Caller } from "../client/client.js";
 import { CallError, is } from "../client/errors.js";
-import type { ChangeFlowRequest, Item } from "../generated/api.js";
+import type { ChangeFlowRequest } from "../generated/api.js";
 import { chunks, sharesKey } from "./items.js";
 import { findLetter, type Target } from "./results.js";
 import { cancelFlow, pages, retryFlow } from "./tree.js";
@@ -30,14 +30,14 @@ export async function changeFlow(client: Caller, target: Target, action: ChangeF
 }
 
 /** A job that has become a dead letter moves back. */
-export async function retry(client: Caller, target: Target, isOwn: (letter: Item) => boolean): Promise<number> {
+export async function retry(client: Caller, target: Target): Promise<number> {
   try {
     return await changeFlow(client, target, "ACTION_RETRY");
   } catch (error) {
     if (!is(error, "NOT_FOUND")) throw error;
     const { queue, id, key, keyScope } = target;
     const letter = await findLetter(client, { sourceQueue: queue, sourceIds: id === undefined ? [] : [id], key }, keyScope);
-    if (!letter || (!key && !isOwn({ ...letter, queue }))) throw error;
+    if (!letter) throw error;
     if (letter.state !== "STATE_READY") return 0;
     const { moved, skipped } = await client.call("MoveItemsById", { queue: letter.queue, ids: [letter.id] });
     if (skipped) throw keyUsed(queue, skipped, moved);

@@ -1,10 +1,9 @@
 import { randomUUID } from "node:crypto";
 import type { CallOptions } from "../client/client.js";
-import { CallError, ignore, is } from "../client/errors.js";
+import { CallError, ignore } from "../client/errors.js";
 import { chosenName, sha256 } from "../client/names.js";
 import { checkOptions } from "../client/settings.js";
-import type { Item } from "../generated/api.js";
-import { type Duration, MINUTE, millis } from "../time.js";
+import { type Duration, millis } from "../time.js";
 import { asBatch } from "./batch.js";
 import { cancelOnly, changeFlow, retry } from "./change.js";
 import type { JoinOptions } from "./children.js";
@@ -22,7 +21,7 @@ import {
 } from "./items.js";
 import type { Job } from "./job.js";
 import type { Registry } from "./registry.js";
-import { type JobRef, type ResultOptions, Results, type Status, type Target, targetOf } from "./results.js";
+import { type JobRef, type ResultOptions, Results, type Status, targetOf } from "./results.js";
 import { asSignal, bodyOf, type Signal } from "./signal.js";
 import { stripped } from "./strip.js";
 import { type Revive, revived } from "./values.js";
@@ -83,8 +82,6 @@ export class Task<A extends object, R = void> {
   /** @internal */
   isFailureTask = false;
   readonly #app: Registry;
-  /** Until when it does not look at a queue's jobs before a change. Each denial costs a connection to each replica. */
-  readonly #unreadable = new Map<string, number>();
 
   constructor(
     app: Registry,
@@ -203,7 +200,7 @@ export class Task<A extends object, R = void> {
     job: bigint | string | null | { key: string },
     { queue = this.queue, children = true }: { queue?: string; children?: boolean } = {},
   ): Promise<number> {
-    const target = await this.#target(queue, job);
+    const target = targetOf(queue, job, this.#scope);
     return children ? changeFlow(this.#app.client, target, "ACTION_CANCEL") : cancelOnly(this.#app.client, target);
   }
 
@@ -216,9 +213,8 @@ export class Task<A extends object, R = void> {
     job: bigint | string | null | { key: string },
     { queue = this.queue, fromStart = false }: { queue?: string; fromStart?: boolean } = {},
   ): Promise<number> {
-    const target = await this.#target(queue, job);
-    if (fromStart) return changeFlow(this.#app.client, target, "ACTION_RESTART");
-    return retry(this.#app.client, target, (letter) => this.#owns(letter));
+    const target = targetOf(queue, job, this.#scope);
+    return fromStart ? changeFlow(this.#app.client, target, "ACTION_RESTART") : retry(this.#app.client, target);
   }
 
   /**
@@ -237,8 +233,7 @@ export class Task<A extends object, R = void> {
     const typed = asSignal(signal);
     const oneTimeName = Buffer.byteLength(idempotencyKey) > 64 ? sha256(idempotencyKey) : idempotencyKey;
     const fields = { name: typed.name, body: bodyOf(typed, value), oneTimeName };
-    const target = await this.#target(queue, job, limits);
-    return (await this.#app.client.call("SendSignal", { ...target, ...fields }, limits)).endedWait;
+    return (await this.#app.client.call("SendSignal", { ...targetOf(queue, job, this.#scope), ...fields }, limits)).endedWait;
   }
 
   /** @internal */
@@ -266,26 +261,6 @@ export class Task<A extends object, R = void> {
   /** For lookups by key. The jobs of events have the scopes of their topics, so their task must look in all. */
   get #scope(): string | undefined {
     return this.#app.isCurrent && !this.options.topics?.length ? shortened(this.name) : undefined;
-  }
-
-  /** The tasks of a queue share its ids, and an id often comes from a user's request. */
-  async #target(queue: string, job: JobRef, limits?: CallOptions): Promise<Target> {
-    const target = targetOf(queue, job, this.#scope);
-    if (target.key || performance.now() < (this.#unreadable.get(queue) ?? 0)) return target;
-    const found = await this.#app.client.call("GetItem", target, limits).catch((error) => {
-      // A change needs no permission to read.
-      if (is(error, "PERMISSION_DENIED") && !error.isInDoubt) this.#unreadable.set(queue, performance.now() + MINUTE);
-      else if (!is(error, "NOT_FOUND")) throw error;
-    });
-    if (!found || this.#owns(found.item)) return target;
-    throw new CallError(`${queue} has no job ${target.id} of the task '${this.name}'`, "NOT_FOUND", "ITEM_NOT_FOUND");
-  }
-
-  /** A job that names no task can be any task's. A process that only sends need not know the topics of a task. */
-  #owns(item: Item): boolean {
-    const { task = "" } = item.headers;
-    if (item.topic) return (this.#app.taskOf(item) ?? this) === this;
-    return ["", this.name, this.name + ON_FAILURE].includes(task);
   }
 
   #results(queue: string, signal: AbortSignal | undefined, areKept: boolean): Results {
