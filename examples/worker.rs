@@ -19,7 +19,11 @@ use tokio::time::sleep;
 async fn main() -> Result<(), Box<dyn Error>> {
     let endpoints: Result<Vec<_>, _> =
         env::var("FTQUEUE_ENDPOINTS")?.split(',').map(str::parse).collect();
-    let mut worker = Worker::new(Client::new(endpoints?, ClientOptions::default()), ["jobs"])
+    let mut options = ClientOptions::default();
+    if let Some(file) = env::var_os("FTQUEUE_TOKEN_FILE") {
+        options = options.token_file(file);
+    }
+    let mut worker = Worker::new(Client::new(endpoints?, options), ["jobs"])
         .parallel(env::var("CONCURRENCY")?.parse()?)
         .on_trouble(|trouble| eprintln!("{trouble}"));
     if let Ok(seconds) = env::var("TIME_LIMIT") {

@@ -52,6 +52,12 @@ impl CallError {
         self.parts.failure.allows_retry()
     }
 
+    /// Whether a worker that has been accepted waits for this to pass. A refusal then means that a callers file has changed,
+    /// and giving up would repeat finished jobs.
+    pub(super) fn is_outage(&self) -> bool {
+        self.is_temporary() || self.parts.failure.is_denial()
+    }
+
     /// All that is known.
     pub(crate) fn failure(&self) -> &Failure {
         &self.parts.failure

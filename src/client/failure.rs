@@ -67,6 +67,8 @@ pub(crate) struct Failure {
     pub outcome: Outcome,
     /// Whether no connection can be made until somebody corrects a token, a certificate, a TLS setting or a proxy.
     pub is_misconfigured: bool,
+    /// Whether at most half of the replicas have refused the caller, and the others were unavailable.
+    pub is_in_doubt: bool,
 }
 
 impl Failure {
@@ -132,6 +134,7 @@ impl Failure {
             metadata: BTreeMap::new(),
             outcome,
             is_misconfigured: false,
+            is_in_doubt: false,
         }
     }
 
@@ -155,6 +158,11 @@ impl Failure {
     /// Whether this replica does not know the method. Another one may, during an upgrade.
     pub(crate) fn is_unknown_method(&self) -> bool {
         self.code == Code::Unimplemented
+    }
+
+    /// Whether this replica refuses the caller. Each has its own callers file, so another one may not.
+    pub(crate) fn is_denial(&self) -> bool {
+        matches!(self.code, Code::Unauthenticated | Code::PermissionDenied)
     }
 
     /// Whether the replicas do not know any more whether a request of this name was executed.

@@ -47,6 +47,7 @@ impl Failure {
             message: status.message().to_owned(),
             metadata,
             is_misconfigured: false,
+            is_in_doubt: false,
         }
     }
 }

@@ -1,7 +1,7 @@
 //! One call as a series of tries: at which replica, for how long, and what is known in the end.
 //!
 //! A round tries each replica once, starting with the replica that answered last. A pause follows each round. Rounds
-//! continue until the deadline, unless no replica knows the method.
+//! continue until the deadline, unless no replica knows the method, or most of them refuse the caller.
 
 mod round;
 
@@ -147,7 +147,16 @@ pub(super) async fn call<C: Cluster>(
         {
             last_round = failures;
         }
-        if left < LEAST_ROUND || last_round.iter().all(|(_, failure)| failure.is_unknown_method()) {
+        let is_denied = |(_, failure): &(_, Failure)| failure.is_denial();
+        if 2 * last_round.iter().filter(|it| is_denied(it)).count() > last_round.len() {
+            last_round.retain(is_denied);
+        } else {
+            last_round
+                .iter_mut()
+                .for_each(|(_, failure)| failure.is_in_doubt = failure.is_denial());
+        }
+        let is_final = |it: &(_, Failure)| it.1.is_unknown_method() || is_denied(it);
+        if left < LEAST_ROUND || last_round.iter().all(is_final) {
             let (location, failure) = most_telling(last_round);
             let result = Err(in_all(failure, maybe_executed));
             return Tried { location, result, maybe_executed };
@@ -185,7 +194,7 @@ fn timeout(cluster: &impl Cluster, left: Duration, replicas: usize) -> Duration 
 
 fn allows_retry(cluster: &impl Cluster, failure: &Failure) -> bool {
     let harmless = cluster.is_repeatable() || failure.outcome == Outcome::NotExecuted;
-    harmless && (failure.allows_retry() || failure.is_unknown_method())
+    harmless && (failure.allows_retry() || failure.is_unknown_method() || failure.is_denial())
 }
 
 fn any_unknown(failures: &[(Location, Failure)]) -> bool {
@@ -203,9 +212,9 @@ fn most_telling(mut failures: Vec<(Location, Failure)>) -> (Location, Failure) {
     if let Some(why) = nobody(&failures) {
         return (failures.swap_remove(0).0, why);
     }
-    let told = failures
-        .into_iter()
-        .min_by_key(|(_, failure)| (failure.cause, failure.is_unknown_method()));
+    let told = failures.into_iter().min_by_key(|(_, failure)| {
+        (failure.cause, failure.is_unknown_method(), failure.is_denial())
+    });
     told.expect("a round has a failure")
 }
 

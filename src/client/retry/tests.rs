@@ -150,6 +150,22 @@ async fn replicas_are_tried_in_turn_without_a_pause() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_caller_is_refused_only_if_most_replicas_say_so() {
+    for code in [Code::Unauthenticated, Code::PermissionDenied] {
+        let denied: &[Try] = &[Try::Refuse(code, "DENIED", Outcome::NotExecuted)];
+        let script = Script::new(&[denied, &[NOT_EXECUTED, Try::Answer], &[Try::Nobody]]);
+        assert_eq!(script.call().await.result.unwrap(), ANSWER);
+        let script = Script::new(&[denied, &[NOT_EXECUTED], &[NOT_EXECUTED]]);
+        assert_eq!(reason(&script.call().await), ("NO_VIEW", Outcome::NotExecuted));
+        let alone = Script::new(&[denied, &[Try::Nobody]]).call().await.result.unwrap_err();
+        assert!(alone.is_denial() && alone.is_in_doubt, "{alone:?}");
+        let script = Script::new(&[&[NOT_EXECUTED], denied, denied]);
+        assert_eq!(reason(&script.call().await), ("DENIED", Outcome::NotExecuted));
+        assert_eq!((script.tries().len(), script.started.elapsed()), (3, Duration::ZERO));
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_replica_that_hangs_costs_its_share_of_the_time() {
     let script = Script::new(&[&[Try::Hang], &[Try::Hang], &[Try::Answer]]);
     let tried = script.call().await;

@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::leases::Asked;
 use super::pace::Turn;
 use super::results::Committer;
-use super::saver::{Saver, Stop, WAIT_FOR_SPACE, Wait, is_full};
+use super::saver::{Saver, Stop, WAIT_FOR_SPACE, Wait, is_full, lacks_other_right};
 use super::{FIRST_PAUSE, PAUSE, Trouble, Worker};
 use crate::client::{CallError, Commit, Item, Job, Outcome, Release};
 
@@ -87,7 +87,10 @@ impl Worker {
                 ("CHILDREN_LIVE", None) => {
                     return Err(refused("its ack was refused", &error).into());
                 }
-                ("SIBLINGS_NOT_ALLOWED" | "PERMISSION_DENIED", _) if has_siblings(&commit) => {
+                (reason, _)
+                    if has_siblings(&commit)
+                        && (reason == "SIBLINGS_NOT_ALLOWED" || lacks_other_right(&error)) =>
+                {
                     return Err(refused("its siblings were refused", &error).dead().into());
                 }
                 _ => {}
@@ -113,7 +116,8 @@ impl Worker {
                 }
             } else {
                 self.tell(Trouble::Failed(&error));
-                if !error.is_temporary() && !error.failure().is_forgotten() {
+                let may_pass = error.is_outage() && !lacks_other_right(&error);
+                if !may_pass && !error.failure().is_forgotten() {
                     return Err(refused("its follow-ups were refused", &error).into());
                 }
             }

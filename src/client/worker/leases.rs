@@ -78,7 +78,7 @@ impl Worker {
                     }
                     items.iter().for_each(|item| self.tell(Trouble::Unrenewed(item)));
                 }
-                Err(error) if error.is_temporary() => {
+                Err(error) if error.is_outage() => {
                     self.tell(Trouble::Failed(&error));
                     sleep(PAUSE).await;
                 }
@@ -102,7 +102,7 @@ impl Worker {
             && let Err(error) = self.client.release(&leases(items), Release::not_begun()).await
         {
             self.tell(Trouble::Failed(&error));
-            if !error.is_temporary() {
+            if !error.is_outage() {
                 break;
             }
             sleep(PAUSE).await;
@@ -152,7 +152,7 @@ impl Worker {
                 Ok(lost) => return !lost.answer.is_empty() && !maybe_done,
                 Err(error) => {
                     self.tell(Trouble::Failed(&error));
-                    if !error.is_temporary() {
+                    if !error.is_outage() {
                         return false;
                     }
                     maybe_done |= error.outcome() == Outcome::Unknown;

@@ -223,7 +223,8 @@ impl Worker {
     ///
     /// # Errors
     /// When the replicas refuse to hand out anything, as for a queue's name that is too long. Also when the first calls cannot
-    /// connect because of the client's token or TLS settings. Once a replica has answered, the worker waits for these to be corrected.
+    /// connect or are denied, because of the client's token, permissions or TLS settings. Once a replica has answered, the worker
+    /// waits for these to be corrected.
     pub async fn run<Start, Running>(
         &self,
         job: Start,
@@ -496,7 +497,12 @@ impl Worker {
                 Ok(received.jobs)
             }
             // Later, it is more likely a file that is being replaced.
-            Err(error) if error.failure().is_misconfigured && !*was_answered => Err(error),
+            Err(error)
+                if !*was_answered
+                    && (error.failure().is_misconfigured || error.failure().is_denial()) =>
+            {
+                Err(error)
+            }
             // The client has tried for the whole wait, with pauses. Each try would have taken a job that was there.
             Err(error) if error.metadata().get("resource").is_some_and(|it| it == "waits") => {
                 if crowded.replace(Instant::now()).is_none_or(|last| last.elapsed() > WARN_AFTER) {
@@ -505,7 +511,7 @@ impl Worker {
                 Ok(Vec::new())
             }
             // If the queues are full, other workers free space as they finish items.
-            Err(error) if error.is_temporary() || error.reason() == "ITEMS_FULL" => {
+            Err(error) if error.is_outage() || error.reason() == "ITEMS_FULL" => {
                 self.tell(Trouble::Failed(&error));
                 sleep(PAUSE).await;
                 Ok(Vec::new())
@@ -520,7 +526,7 @@ impl Worker {
     }
 
     fn tell(&self, trouble: Trouble<'_>) {
-        if matches!(trouble, Trouble::Failed(error) if error.is_temporary()) {
+        if matches!(trouble, Trouble::Failed(error) if error.is_outage()) {
             self.held.note_failure();
         }
         match (&self.tell, trouble) {

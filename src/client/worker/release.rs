@@ -49,7 +49,7 @@ impl Worker {
                 continue;
             }
             self.tell(Trouble::Failed(&error));
-            if !error.is_temporary() {
+            if !error.is_outage() {
                 break;
             }
             sleep(PAUSE).await;

@@ -235,7 +235,7 @@ impl Saver {
             }
             let goes_on = match is_full(&error) {
                 true => full_since.get_or_insert_with(Instant::now).elapsed() < patience,
-                false => error.is_temporary(),
+                false => error.is_outage() && !lacks_other_right(&error),
             };
             if !goes_on {
                 return Err(error);
@@ -254,6 +254,14 @@ fn cannot(what: &str, error: &CallError) -> Stop {
         "INVALID_ARGUMENT" | "OUT_OF_RANGE" | "PERMISSION_DENIED" => failed.dead().into(),
         _ => failed.into(),
     }
+}
+
+/// Whether the caller can work, but lacks a permission for what the job sends.
+pub(super) fn lacks_other_right(error: &CallError) -> bool {
+    let right = error.metadata().get("right");
+    error.code() == "PERMISSION_DENIED"
+        && !error.failure().is_in_doubt
+        && right.is_none_or(|right| right != "work")
 }
 
 pub(super) fn is_full(error: &CallError) -> bool {
