@@ -53,7 +53,7 @@ type Error struct {
 	cause    error
 	// Whether the client stays at the replica that had no place for this try.
 	stays bool
-	// Whether a replica that did not answer may accept the refused call.
+	// Whether no majority has refused the call. The replicas that did not answer may accept it.
 	isPartial bool
 }
 

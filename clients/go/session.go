@@ -139,7 +139,7 @@ func (s *session) tryAll(ctx context.Context, call api.Call, response any) *Erro
 			pause = min(2*pause, time.Second)
 		}
 	}
-	result.isPartial = refusals > 0 && (isUnsure || len(refusers) < len(s.known()))
+	result.isPartial = refusals > 0 && (isUnsure || 2*len(refusers) <= len(s.known()))
 	// An invalid request is invalid at every try. But proxies can differ in their limits.
 	isInvalid := result.Is(ErrInvalidRequest) && result.Reason != "REQUEST_TOO_LARGE"
 	if maybeExecuted && result.Outcome == OutcomeNotExecuted && !isInvalid {

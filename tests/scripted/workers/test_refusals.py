@@ -104,13 +104,14 @@ def test_a_follow_up_that_one_replica_refuses_waits_for_another(bench):
 
 @forwarding
 @three_replicas
-def test_a_follow_up_that_all_replicas_refuse_fails_its_job(bench):
+def test_a_follow_up_that_most_replicas_refuse_fails_its_job(bench):
     bench.set(max_attempts=1)
-    for replica in range(3):
+    for replica in range(2):
         break_file(bench, replica, NO_PUSH)
     bench.send("forward")
-    bench.start()
-    [job] = bench.until_settled()
+    with Proxy(bench.cluster.endpoints[2]) as away, away.cut():
+        bench.start(ftqueue_endpoints=",".join([*bench.cluster.endpoints[:2], away.endpoint]))
+        [job] = bench.until_settled()
     assert NO_PUSH[2] in job.last_error
 
 

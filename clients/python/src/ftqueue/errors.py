@@ -70,7 +70,7 @@ class InvalidRequest(Error):
 class Denied(Error):
     """The replica does not know the caller, or the caller lacks a right."""
 
-    # Whether some replicas gave no answer. Those may have another callers file.
+    # Whether at most half of the replicas have refused. The others may have another callers file.
     _is_partial = False
 
 

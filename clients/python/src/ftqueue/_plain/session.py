@@ -160,7 +160,7 @@ class Session:
             refusals += is_refusal
             if isinstance(result, Denied) and not isinstance(link, Error):
                 denying.add(link.endpoint)
-                result._is_partial = len(denying) < len(replicas)
+                result._is_partial = 2 * len(denying) <= len(replicas)
             is_final = result.outcome == "executed" or not (isinstance(result, Unavailable) or is_refusal)
             stays = not isinstance(link, Error) and bool(failure.lacks_place(result)) and replicas.stays(link)
             if not is_final and not stays and not isinstance(link, Error):
