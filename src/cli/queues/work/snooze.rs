@@ -36,7 +36,9 @@ fn first_word(line: &str) -> (&str, &str) {
 
 /// A time as in flags, or seconds as in the header `Retry-After`. The worker judges whether it is too long.
 fn delay(time: &str) -> Result<Duration, String> {
-    let seconds = time.parse().ok().and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
+    // A `Retry-After` date that has just passed gives a negative time.
+    let seconds = time.parse().ok().map(|seconds: f64| if seconds < 0.0 { 1.0 } else { seconds });
+    let seconds = seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
     let long = humantime::parse_duration(time).ok().filter(|it| *it > YEAR && !time.contains('M'));
     seconds.or(long).map_or_else(|| duration(time), Ok)
 }
@@ -53,7 +55,7 @@ mod tests {
             (75, "ftqueue-snooze 1s\nftqueue-snooze  2m busy\n+ exit 75", "120s busy"),
             (75, "ftqueue-snooze 400d", "34560000s "),
             (75, "ftqueue-snooze", "invalid"),
-            (75, "ftqueue-snooze -1", "invalid"),
+            (75, "ftqueue-snooze -3", "1s "),
             (75, "ftqueue-snooze 30M", "invalid"),
             (75, "bad body: ftqueue-snooze 90", "none"),
             (75, "", "none"),
