@@ -48,6 +48,7 @@ use clap::Subcommand;
 use serde::Serialize;
 
 use self::json::FailedRecord;
+pub(super) use self::motion::keeps_failing;
 use super::call::{explain, still_trying};
 use super::exit::Exit;
 use super::flags::arguments::{ConnectionArguments, OutputArguments};

@@ -10,6 +10,15 @@ use crate::net::proto::{BlockedGroup, ListQueueStatusesRequest, QueueStatus, Sta
 /// A group that is blocked for less is not worth a note, in milliseconds.
 const BLOCKED_MS: u64 = 60_000;
 
+/// The share of failed attempts from which a queue is said to fail. The web console has the same.
+const FAILING: f64 = 0.2;
+
+/// Whether many of the attempts of the last minute have failed.
+pub(in crate::cli) fn keeps_failing(queue: &QueueStatus) -> bool {
+    let failed = queue.failed_per_second;
+    !queue.paused && failed > 0.0 && failed >= FAILING * (failed + queue.out_per_second)
+}
+
 /// How one queue moves. The fields are those of `QueueStatus`.
 #[derive(Serialize)]
 pub(super) struct Motion {
@@ -28,6 +37,8 @@ pub(super) struct Motion {
     /// The queue's own record has it.
     #[serde(skip)]
     waiting_for_signals: u64,
+    #[serde(skip)]
+    keeps_failing: bool,
 }
 
 /// The fields are those of `BlockedGroup`.
@@ -45,6 +56,7 @@ pub(super) async fn of_page(
 ) -> HashMap<String, Motion> {
     let queues = client.read(request).await.map(|page| page.queues).unwrap_or_default();
     let motion = |status: QueueStatus| {
+        let keeps_failing = keeps_failing(&status);
         let QueueStatus {
             name,
             oldest_ms,
@@ -74,6 +86,7 @@ pub(super) async fn of_page(
                 stall: stall.map(|Stall { cause, .. }| cause),
                 waiting_for_signals,
                 dead_letters,
+                keeps_failing,
             },
         )
     };
@@ -87,6 +100,8 @@ impl Motion {
             ("", true) => "at limit",
             ("no_worker", _) => "no worker",
             ("dead_letters", _) => "dead letters",
+            // Failing jobs come back, so they are what keeps the workers busy.
+            ("workers_busy", _) if self.keeps_failing => "jobs fail",
             ("workers_busy", _) => "workers busy",
             ("next_queue_full", _) => "next queue full",
             ("max_leased", _) => "max-leased",
@@ -98,11 +113,12 @@ impl Motion {
                 Some("other_code") => "needs other code",
                 Some("unknown_task") => "unknown task",
                 Some("checkpoint_space" | "children_space") => "needs space",
+                _ if self.keeps_failing => "jobs fail",
                 _ => "",
             },
         };
         let blocked = self.blocked_group.as_ref().filter(|it| it.oldest_ms >= BLOCKED_MS);
-        let note = match blocked.filter(|_| matches!(note, "" | "groups wait")) {
+        let note = match blocked.filter(|_| matches!(note, "" | "groups wait" | "jobs fail")) {
             Some(group) => format!("group blocked {}", age(group.oldest_ms)),
             None if note.is_empty() && self.waiting_for_signals > 0 => {
                 format!("{} on signal or sleep", self.waiting_for_signals)

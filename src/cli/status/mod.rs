@@ -19,6 +19,7 @@ use tonic::Code;
 use super::exit::Exit;
 use super::flags::credentials::CredentialArguments;
 use super::output::screen::wrapped;
+use super::queues::keeps_failing;
 use crate::client::{Credentials, Endpoint, Failure, FailureCause, Link};
 use crate::model::text::{shown, shown_json};
 use crate::net::proto::StatusResponse;
@@ -111,6 +112,8 @@ pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
             "stalls": queues::stall_objects(&queues),
             "full_queues": queues::names(&queues, queues::is_full),
             "paused_queues": queues::names(&queues, queues::holds_jobs_back),
+            "failing_queues": queues::names(&queues, keeps_failing),
+            "queues_with_dead_jobs": queues::names(&queues, queues::has_dead_jobs),
             "upgrade": json::upgrade(&answers),
         });
         writeln!(out, "{}", shown_json(all.to_string()))?;

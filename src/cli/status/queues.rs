@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use super::TIMEOUT;
 use crate::cli::output::paste::quoted_visibly;
+use crate::cli::queues::keeps_failing;
 use crate::client::{Client, ClientOptions, Credentials, Endpoint};
 use crate::model::text::shown_apart;
 use crate::net::proto::{ListQueueStatusesRequest, QueueStatus, Stall};
@@ -33,6 +34,10 @@ pub(super) const fn is_full(queue: &QueueStatus) -> bool {
 
 pub(super) const fn holds_jobs_back(queue: &QueueStatus) -> bool {
     queue.paused && queue.ready > 0
+}
+
+pub(super) const fn has_dead_jobs(queue: &QueueStatus) -> bool {
+    queue.dead > 0 || queue.dead_letters > 0
 }
 
 pub(super) fn names(queues: &[QueueStatus], is_meant: fn(&QueueStatus) -> bool) -> Vec<&str> {
@@ -65,6 +70,24 @@ pub(super) fn paragraphs(queues: &[QueueStatus]) -> Vec<String> {
              `ftqueue resume {name} --restored` ends it. `ftqueue resume {name}` ends any other.",
             first_of(first, others.len()),
             name = quoted_visibly(first)
+        ));
+    }
+    if let [first, others @ ..] = &names(queues, keeps_failing)[..] {
+        paragraphs.push(format!(
+            "Many attempts have failed in {} in the last minute. `ftqueue tasks {name}` shows their errors. \
+             `ftqueue pause {name}` keeps jobs from using up their attempts.",
+            first_of(first, others.len()),
+            name = quoted_visibly(first)
+        ));
+    }
+    let dead = |queue: &QueueStatus| queue.dead.saturating_add(queue.dead_letters);
+    if let Some(worst) = queues.iter().filter(|it| has_dead_jobs(it)).max_by_key(|it| dead(it)) {
+        let total = queues.iter().map(dead).fold(0, u64::saturating_add);
+        paragraphs.push(format!(
+            "{total} {} dead in {}. `ftqueue tasks {name}` shows why, and `ftqueue retry {name} --failed` retries failed jobs.",
+            if total == 1 { "job is" } else { "jobs are" },
+            first_of(&worst.name, names(queues, has_dead_jobs).len() - 1),
+            name = quoted_visibly(&worst.name)
         ));
     }
     let mut stalls = stalls(queues);
