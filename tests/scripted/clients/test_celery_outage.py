@@ -6,13 +6,42 @@ import subprocess
 import time
 
 import pytest
+from celery import chain
 from celery_site import Site
 from ftqueue.testing import Cluster
 from kombu.exceptions import OperationalError
 from processes import wait_for
+from proxy import Proxies
 from serving import Replicas
 
 OVERDUE = "another worker may run it too"
+WAITS = "waits for the cluster"
+GATED = """
+import os, time
+from celery import shared_task
+from programs.celery_tasks import say
+
+@shared_task(name="gated", bind=True, autoretry_for=[KeyError], default_retry_delay=1)
+def gated(self, then):
+    if self.request.retries:
+        return say("finished", then)
+    say("started", then)
+    while not os.path.exists("gate"):
+        time.sleep(0.05)
+    if then == "retry":
+        raise self.retry(countdown=600)
+    if then == "autoretry":
+        raise KeyError
+    if then == "errback":
+        raise ValueError
+    if then == "replace":
+        raise self.replace(self.app.signature("note", [then]))
+    if then == "send":
+        try:
+            self.app.send_task("note", [then], retry=False)
+        except Exception as error:
+            say("raised", type(error).__name__)
+"""
 
 
 @pytest.fixture
@@ -154,3 +183,98 @@ def test_a_refused_worker_keeps_its_task_and_goes_on_by_itself(binary, tmp_path,
         if fault != "no permission":
             assert [item.attempts for item in admin.list_items(site.queue) if item.id == slow.id] == [1]
             assert worker.said("started") == ["slow", "next"]
+
+
+@pytest.fixture
+def gate(tmp_path, monkeypatch):
+    """The tasks of `at_the_gate` go on once this file exists."""
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "gated.py").write_text(GATED)
+    return tmp_path / "gate"
+
+
+def at_the_gate(site, ways, pool="prefork"):
+    """A worker with one running task for each way to go on."""
+    worker = site.worker("--include", "gated", "--pool", pool, f"-c{len(ways)}", LOG_FTQUEUE="1")
+    for way in ways:
+        task = site.app.signature("gated", [way])
+        following = site.app.signature("gated", [way], immutable=True, retries=1)
+        {"chain": chain(task, following), "errback": task.clone().on_error(following)}.get(way, task).delay()
+    wait_for("the starts", lambda: len(worker.said("started")) == len(ways))
+    return worker
+
+
+def waits(worker):
+    """The ids of the tasks whose sends wait."""
+    return {line.split()[2] for line in logged(worker, WAITS)}
+
+
+@pytest.mark.parametrize(
+    ("pool", "acks_late", "outage"),
+    [("prefork", True, "kill"), ("prefork", False, "pause"), ("gevent", False, "kill"), ("threads", True, "pause")],
+)
+def test_a_task_that_ends_in_an_outage_goes_on_once_after_it(site, gate, pool, acks_late, outage):
+    site.configure(broker_transport_options={"timeout": 1}, task_acks_late=acks_late)
+    ways = ["autoretry", "chain", "errback", "replace", "retry"]
+    worker = at_the_gate(site, ways, pool)
+    site.wait_until(**({"leased": len(ways)} if acks_late else {}))
+    getattr(site.replicas, outage)(0)
+    gate.touch()
+    wait_for("the sends", lambda: len(waits(worker)) == len(ways))
+    (site.replicas.start if outage == "kill" else site.replicas.resume)(0)
+    wait_for("the next tasks", lambda: len(worker.said("finished")) >= len(ways) - 1)
+    site.wait_until(delayed=1)
+    assert sorted(worker.said("finished")) == ways[:-1]
+
+
+def test_a_retry_whose_response_is_lost_is_stored_once(site, gate):
+    proxies = site.cleanup.enter_context(contextlib.closing(Proxies(site.replicas.endpoints)))
+    site.broker = f"ftqueue://{proxies.endpoints}/{site.name}"
+    site.configure(broker_transport_options={"timeout": 2})
+    worker = at_the_gate(site, ["retry"], "threads")
+    proxies[0].loses_answers = True
+    gate.touch()
+    wait_for("the send", lambda: waits(worker) and site.counts().get("delayed"))
+    proxies[0].loses_answers = False
+    site.wait_until(delayed=1)
+
+
+def test_a_send_of_the_tasks_own_code_still_fails_in_an_outage(site, gate):
+    worker = at_the_gate(site, ["send"])
+    site.replicas.kill(0)
+    gate.touch()
+    assert wait_for("the error", lambda: worker.said("raised")) == ["OperationalError"]
+
+
+@pytest.mark.parametrize("fault", ["unknown caller", "no token", "no push"])
+def test_a_retry_waits_for_a_refused_token_but_not_for_a_permission(binary, tmp_path, gate, fault):
+    with Cluster(1, program=binary, secure=True) as cluster, contextlib.ExitStack() as cleanup:
+        site, admin = Site(cluster, cleanup), cluster.client()
+        callers, token_file = cluster.folder / "certs/callers.toml", tmp_path / "token"
+        token = subprocess.run([binary, "token", "shop"], capture_output=True, text=True, check=True)
+        others, everything = callers.read_text(), [token.stderr, 'push = ["*"]', 'work = ["*"]']
+
+        def allow(lines):
+            (new := callers.with_suffix(".new")).write_text("\n".join([others, *lines]))
+            new.replace(callers)
+
+        def is_sent():
+            with contextlib.suppress(OperationalError):
+                return site.send("note", "probe", queue="unread")
+
+        token_file.write_text(token.stdout)
+        allow(everything)
+        site.configure(broker_transport_options={"tls_ca": cluster.options["tls_ca"], "token_file": str(token_file)})
+        wait_for("the caller", is_sent)
+        worker = at_the_gate(site, ["autoretry"])
+        if fault == "no token":
+            token_file.write_text("")
+        else:
+            allow([token.stderr, 'work = ["*"]'] if fault == "no push" else [])
+            wait_for("the refusal", lambda: not is_sent())
+        gate.touch()
+        wait_for("the send", lambda: waits(worker) or admin.get_queue(site.queue).dead)
+        token_file.write_text(token.stdout)
+        allow(everything)
+        wait_for("the end", lambda: worker.said("finished") or admin.get_queue(site.queue).dead)
+        assert worker.said("finished") == ([] if fault == "no push" else ["autoretry"])

@@ -9,6 +9,7 @@ from typing import Literal
 
 from kombu.exceptions import OperationalError
 
+from .._plain.failure import locks_out
 from ..client import Client
 from ..errors import Error, NotFound, Unavailable
 from ..values import Item, NewItem, QueueSettings
@@ -44,9 +45,9 @@ class Broker:
         self._has_topics = False
         self._expire_once = functools.lru_cache(1000)(self._expire)
 
-    def push(self, queue: str, item: NewItem) -> None:
-        with _for_kombu():
-            self.client.push(queue, [item])
+    def push(self, queue: str, item: NewItem, request_id: str | None = None) -> None:
+        with _for_kombu(), _for_repeating(request_id):
+            self.client.push(queue, [item], request_id=request_id)
 
     def push_result(self, queue: str, item: NewItem, expires: float) -> None:
         """For rpc://. The sender makes the queue expire: its owner can be dead, and a push creates it again."""
@@ -67,9 +68,9 @@ class Broker:
         seconds = min(max(expires, 1), LONGEST_KEEPING / 2)
         self._brief.set_queue(queue, max_age=seconds, max_idle=2 * seconds)
 
-    def publish(self, topic: str, item: NewItem) -> None:
-        with _for_topics():
-            self.client.commit(publishes={topic: [item]})
+    def publish(self, topic: str, item: NewItem, request_id: str | None = None) -> None:
+        with _for_topics(), _for_repeating(request_id):
+            self.client.commit(publishes={topic: [item]}, request_id=request_id)
 
     def notify(self, topic: str, items: list[NewItem]) -> Exception | None:
         """Publishes events or replies. Returns the error if they are lost, except while a refusal is remembered."""
@@ -151,6 +152,17 @@ def _for_kombu(*, repeatable: bool = False) -> Iterator[None]:
         # kombu's retry is a new request. After an unknown outcome it could send a task twice, so it must not happen.
         can_retry = isinstance(error, Unavailable) and (repeatable or error.outcome != "unknown")
         raise (Unreachable if can_retry else OperationalError)(str(error)) from error
+
+
+@contextlib.contextmanager
+def _for_repeating(request_id: str | None) -> Iterator[None]:
+    """A send with an idempotency key is safe to repeat after any outage, even if its outcome is unknown."""
+    try:
+        yield
+    except Error as error:
+        if request_id and (isinstance(error, Unavailable) or locks_out(error)):
+            raise Unreachable(str(error)) from error
+        raise
 
 
 @contextlib.contextmanager

@@ -42,6 +42,16 @@ def is_mingling() -> bool:
     return bool(variables_of("celery.worker.consumer.mingle", "send_hello"))
 
 
+def continuing_task() -> str | None:
+    """The id of a worker's task, if Celery is sending what follows it: a retry, a replacement, a link or a callback."""
+    running = variables_of("celery.app.trace", "trace_task")
+    if not running or running["eager"] or not variables_of("celery.app.base", "send_task"):
+        return None
+    has_ended = running["state"] or variables_of("celery.app.trace", "on_error")
+    is_continued = has_ended or any(variables_of("celery.app.task", call) for call in ("retry", "replace"))
+    return str(running["uuid"]) if is_continued else None
+
+
 def is_in_warm_shutdown() -> bool:
     """Whether the call comes from a worker's warm shutdown, and no cold one has followed."""
     if not variables_of("celery.worker.worker", "stop"):

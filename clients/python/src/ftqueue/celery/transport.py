@@ -22,7 +22,7 @@ from ._agent import Agent, Line
 from ._broker import Broker, Fate, Refused, Unreachable
 from ._callers import variables_of
 from ._declarations import Accepted, Declaration
-from ._leases import Cancelled, Lost, Overdue
+from ._leases import PAUSE, Cancelled, Lost, Overdue
 from ._options import QUEUE_ORDERS, Options
 from ._probe import check_listening
 from ._routing import SentTask, route
@@ -85,7 +85,7 @@ class Channel(virtual.Channel):
         what = f"the task {task.name}" if task else f"the message to {', '.join(queues or [exchange])}"
         item = _envelope.pack(message, what)
         if queues is None:
-            self._call("publish", _names.topic(self._options.prefix, exchange, "fanout", ""), item)
+            self._send("publish", _names.topic(self._options.prefix, exchange, "fanout", ""), item)
         elif not task and _names.is_for_results(routing_key) and (expires := _celery.result_expires()):
             self._call("push_result", self._name(routing_key), item, expires)
         else:
@@ -94,7 +94,7 @@ class Channel(virtual.Channel):
     def _push(self, queues: list[str], item: object) -> None:
         for stored, queue in enumerate(queues):
             try:
-                self._call("push", self._name(queue), item)
+                self._send("push", self._name(queue), item)
             except Unreachable as error:
                 if not stored:
                     raise
@@ -102,6 +102,21 @@ class Channel(virtual.Channel):
                 raise OperationalError(
                     f"the message is stored only in {', '.join(queues[:stored])}: {error}"
                 ) from error
+
+    def _send(self, method: str, name: str, item: object) -> None:
+        """What follows a worker's task waits through an outage. After an error, Celery would drop it for good."""
+        if not (task := _celery.continuing_task()):
+            self._call(method, name, item)
+            return
+        request_id = uuid()
+        for failures in itertools.count():
+            try:
+                self._call(method, name, item, request_id)
+                return
+            except Unreachable as error:
+                if not failures:
+                    log.warning("the task %s waits for the cluster, to send its retry or next step: %s", task, error)
+                time.sleep(PAUSE)
 
     def _is_internal(self, exchange: str) -> bool:
         """Whether it is for remote control or events. These are topics in the cluster, as fanout exchanges are."""
@@ -455,7 +470,9 @@ class Transport(virtual.Transport):
         """Only checks that some replica listens, which needs no gRPC. The first call makes the real connection."""
         if _celery.is_worker_connecting():
             Agent.of(self.options, self.options.key).serves_worker = True
-        check_listening(self.options.client.endpoints, self.options.client.failover_after)
+        # Such a send must get as far as `Channel._send`, which waits.
+        if not _celery.continuing_task():
+            check_listening(self.options.client.endpoints, self.options.client.failover_after)
         return super().establish_connection()
 
     def register_with_event_loop(self, connection: object, loop: Any) -> None:
