@@ -1,6 +1,8 @@
 """The app of test_workers.py."""
 
 import ctypes
+import os
+import signal
 import subprocess
 import sys
 import time
@@ -32,6 +34,12 @@ def wait_for(job, file):
 
 @app.task(max_attempts=2)
 def convert(job, rejects):
-    program = "import time; print('started'); time.sleep(600)"
+    program = "import os, time; print(os.getpgrp()); time.sleep(600)"
     if subprocess.run([sys.executable, "-uc", program], check=not rejects).returncode:
         raise ftqueue.Reject("bad input")
+
+
+@app.task
+async def reject_at_shutdown(job):
+    os.kill(os.getpid(), signal.SIGINT)
+    raise ftqueue.Reject("bad input")

@@ -72,14 +72,23 @@ def test_a_signal_to_the_whole_group_lets_jobs_finish(worker, client, tmp_path):
 
 
 @pytest.mark.parametrize("rejects", [False, True])
-def test_a_ctrl_c_that_ends_the_subprocess_of_a_job_costs_no_attempt(client, rejects):
+@pytest.mark.parametrize(("processes", "number"), [(0, signal.SIGINT), (0, signal.SIGTERM), (1, signal.SIGTERM)])
+def test_a_signal_that_also_ends_the_subprocess_of_a_job_costs_no_attempt(client, rejects, processes, number):
     slow_app.convert.send(rejects)
-    with start("--processes", "0", start_new_session=True) as process:
-        process.stdout.readline()
-        os.killpg(process.pid, signal.SIGINT)
+    with start("--processes", str(processes), start_new_session=True) as process:
+        # A supervisor's child has a group of its own.
+        for group in {process.pid, int(process.stdout.readline())}:
+            os.killpg(group, number)
         assert process.wait(TIMEOUT) == 0
     [job] = client.list_items("default")
-    assert (job.state, job.attempts) == ("ready", 0) and "after Ctrl-C" in job.last_error
+    assert (job.state, job.attempts) == ("ready", 0) and "after a signal" in job.last_error
+
+
+def test_a_job_without_a_subprocess_fails_as_usual_in_a_shutdown(client):
+    slow_app.reject_at_shutdown.send()
+    with start("--processes", "0") as process:
+        assert process.wait(TIMEOUT) == 0
+    assert counts(client, "default") == (0, 0, 0, 1)
 
 
 def test_a_second_signal_stops_the_jobs(worker, client, tmp_path):

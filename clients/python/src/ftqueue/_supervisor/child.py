@@ -176,6 +176,7 @@ class _Child:
             if os.getpid() != process:
                 signal.signal(number, signal.SIG_DFL)
                 signal.raise_signal(number)
+            self._host.was_signalled = True
             with contextlib.suppress(RuntimeError):
                 loop.call_soon_threadsafe(self._channel.send, Leave())
 

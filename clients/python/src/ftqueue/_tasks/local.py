@@ -16,7 +16,7 @@ from .host import GRACE
 from .job import Job, JobStopped
 from .lifespan import explain_thread_error
 from .misfit import Misfit, unknown_task
-from .offshoots import follow_connections, follow_pools
+from .offshoots import follow_audit_events, follow_pools
 from .outcome import GiveBack
 from .task import Task
 from .threads import Threads
@@ -45,10 +45,10 @@ class Local:
 
     Attributes:
         stopping: The calls that were stopped, and have not ended.
-        has_got_ctrl_c: A terminal sends that to the whole process group, so it has reached the jobs' subprocesses too.
+        was_signalled: This process got a signal to stop. A terminal and systemd send that to subprocesses too.
     """
 
-    isolates = has_got_ctrl_c = False
+    isolates = was_signalled = False
 
     def __init__(
         self,
@@ -72,7 +72,7 @@ class Local:
         self.stopping: set[Call] = set()
         self._is_draining = False
         follow_pools()
-        follow_connections()
+        follow_audit_events()
 
     def capacity(self) -> int:
         return self._concurrency
@@ -193,8 +193,9 @@ class Local:
             # A save has found that the lease is lost.
             return await self._stopped(call, running)
         if (error := running.result()) is not None:
-            back = self._raised(job, error, cure=explain_thread_error(call.task._app._lifespan, error))
-            return await self._failed(call, back, stop)
+            cure = explain_thread_error(call.task._app._lifespan, error)
+            after_signal = self.was_signalled and call.offshoots.has_started_a_process
+            return await self._failed(call, self._raised(job, error, cure, after_signal=after_signal), stop)
         return None if job._has_begun else outcome.NOT_BEGUN
 
     async def _failed(self, call: Call, back: GiveBack, stop: asyncio.Future[str]) -> GiveBack:
@@ -247,10 +248,10 @@ class Local:
     def has_cut(self) -> None:
         """A stop has ended a connection, which the application may keep for later jobs. A subclass can act on that."""
 
-    def _raised(self, job: Job, error: BaseException, cure: str = "") -> GiveBack:
+    def _raised(self, job: Job, error: BaseException, cure: str = "", *, after_signal: bool = False) -> GiveBack:
         if cure:
             error.add_note(cure)
-        back = outcome.raised(job, error, after_ctrl_c=self.has_got_ctrl_c)
+        back = outcome.raised(job, error, after_signal=after_signal)
         if cure:
             back = dataclasses.replace(back, error=f"{back.error}. {cure}")
         if self._on_error and (isinstance(error, Misfit) or not only_retries(error)):

@@ -23,6 +23,7 @@ from .subprocesses import Subprocesses
 
 # `env` is the next parameter of `Popen`.
 _BEFORE_ENV = 10
+_AUDITED = frozenset({"socket.connect", "subprocess.Popen", "os.system", "os.fork"})
 
 
 class Offshoots:
@@ -37,6 +38,7 @@ class Offshoots:
         self.lease = lease
         self._package = module.partition(".")[0]
         self.processes: Subprocesses | None = None
+        self.has_started_a_process = False
         self.connections: dict[int, int | None] = {}
         self._futures: set[Any] = set()
         self._threads: set[weakref.ref[threading.Thread]] = set()
@@ -117,16 +119,19 @@ def follow_pools() -> None:
 
 
 @functools.cache
-def follow_connections() -> None:
-    """A driver that connects in C, such as libpq, raises no such event."""
+def follow_audit_events() -> None:
+    """Notes connections, and whether a job starts a process. A driver that connects in C, such as libpq, raises no event."""
 
     def note(event: str, arguments: tuple[Any, ...]) -> None:
-        if event == "socket.connect" and (offshoots := _current.get()):
+        if event not in _AUDITED or not (offshoots := _current.get()):
+            return
+        if event != "socket.connect":
+            offshoots.has_started_a_process = True
+        elif sys.platform == "linux":
             file = arguments[0].fileno()
             offshoots.connections[file] = waits.socket_at(file)
 
-    if sys.platform == "linux":
-        sys.addaudithook(note)
+    sys.addaudithook(note)
 
 
 @functools.cache

@@ -55,7 +55,7 @@ def has_single_attempt(job: Job) -> bool:
     return 1 in (job._max_attempts, job.item.max_attempts)
 
 
-def raised(job: Job, error: BaseException, *, after_ctrl_c: bool = False) -> GiveBack:
+def raised(job: Job, error: BaseException, *, after_signal: bool = False) -> GiveBack:
     """The job has ended with this exception."""
     if isinstance(error, Misfit):
         # Only once for each item: its last error shows that this has happened before.
@@ -68,9 +68,9 @@ def raised(job: Job, error: BaseException, *, after_ctrl_c: bool = False) -> Giv
     if delay is not None and all(isinstance(each, Snooze) for each in inner):
         log.info("%r runs again in %s s: %s", job, f"{delay:.3f}".rstrip("0").rstrip("."), text)
         return GiveBack(text, delay, untried=True, snooze=True)
-    if after_ctrl_c and not has_single_attempt(job):
+    if after_signal and not has_single_attempt(job):
         # A job can turn the end of its subprocess into any exception, also a `Reject`.
-        why = f"failed after Ctrl-C, which also reaches its subprocesses: {_one_line(text)}"
+        why = f"failed after a signal to stop, which can also end its subprocesses: {_one_line(text)}"
         return dataclasses.replace(excused(job, why), delay=delay)
     is_fault = not all(isinstance(each, Retry | Reject) for each in inner)
     is_final = any(isinstance(each, Reject | Refused) for each in inner)

@@ -42,9 +42,8 @@ def handle_signals(worker: Worker) -> Iterator[list[int]]:
     echoes = Echoes()
 
     def handle(number: int, _: object) -> None:
-        if number == signal.SIGINT:
-            # Not through the event loop, which can see the failure of a job first.
-            worker.note_ctrl_c()
+        # Not through the event loop, which can see the failure of a job first.
+        worker.note_signal()
         if os.getpid() == process and not echoes.counts():
             return
         received.append(number)

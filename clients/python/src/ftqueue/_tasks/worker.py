@@ -159,9 +159,9 @@ class Worker:
         """The host may have more slots."""
         self._runner.changed.set()
 
-    def note_ctrl_c(self) -> None:
+    def note_signal(self) -> None:
         if isinstance(self._host, Local):
-            self._host.has_got_ctrl_c = True
+            self._host.was_signalled = True
 
     def drain(self) -> None:
         """Receives no more items, and ends when the jobs have."""
