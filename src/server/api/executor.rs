@@ -18,6 +18,7 @@ use super::no_space::Explainer;
 use super::queues::times::now;
 use super::transport::origin::Origin;
 use crate::core::jobs::queue::{Lookup, Queues};
+use crate::model::operation::work::Item;
 use crate::model::operation::{
     Actor, Command, Condition, Executed, IntegerOp, Operation, Rejection, Reply, RequestName,
     Sender, Terms,
@@ -173,6 +174,24 @@ impl Executor {
     /// See [`Handle::give_back`].
     pub(super) fn give_back(&self, leases: Vec<u64>) {
         self.replica.give_back(leases);
+    }
+
+    /// Gives back the jobs on which a caller has lost the permission `work` while it waited. Its acks would not count.
+    pub(super) fn withhold(&self, viewer: &Viewer, items: &mut Vec<Item>) {
+        let Some((before, roster)) = viewer.0.as_ref().zip(self.gate.callers.as_ref()) else {
+            return;
+        };
+        let roster = roster.get();
+        let now = roster.successor(before);
+        if now.is_some_and(|now| Arc::ptr_eq(now, before)) {
+            return;
+        }
+        let is_denied =
+            |item: &mut Item| !now.is_some_and(|it| it.has(Right::Work, &item.queue.to_string()));
+        let leases: Vec<_> = items.extract_if(.., is_denied).map(|item| item.lease).collect();
+        if !leases.is_empty() {
+            self.give_back(leases);
+        }
     }
 
     /// Gives back what these earlier tries of a receive got. The time for that comes off the call's.

@@ -31,6 +31,12 @@ impl Roster {
         all.find_map(|caller| Some((caller.name(), caller.newer_right?.name())))
     }
 
+    /// What this file says of a caller of an earlier one.
+    pub(crate) fn successor(&self, caller: &Caller) -> Option<&Arc<Caller>> {
+        let Some(name) = caller.own_name() else { return self.anonymous.as_ref() };
+        self.named.iter().find(|it| it.is(name))
+    }
+
     /// The owner of a token.
     pub(crate) fn by_token(&self, hash: &TokenHash) -> Option<&Arc<Caller>> {
         let (known, index) = self.tokens.get(&hash.key())?;

@@ -78,6 +78,7 @@ impl QueuesService {
             // Boxed, so that the future of every other receive stays small.
             Box::pin(self.executor.give_back_unanswered(&mut call, unanswered)).await?;
         }
+        let viewer = call.viewer();
         let answered = self.execute(call, check, work).await?;
         let (lost, acks_done) = (answered.lost(), matches!(answered.done, JobReply::Exchanged(..)));
         let Answered {
@@ -88,6 +89,7 @@ impl QueuesService {
         else {
             unanswerable(&answered.done)
         };
+        self.executor.withhold(&viewer, &mut items);
         // An empty response would make its worker ask again at once.
         if let Some(crowded) = place.err().filter(|_| items.is_empty() && !acks_done) {
             reservation.account.note_refusal(Pool::Waits);
