@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use ftqueue::{Client, NewJob, Receive, RequestName};
+use ftqueue::{Client, NewJob, Receive, ReceiveOptions, RequestName};
 use rustix::process::Signal;
 
 use super::line::{Line, STATUS, scrape, tls};
@@ -58,6 +58,48 @@ async fn a_request_name_belongs_to_its_caller_whatever_its_token() {
     change(&cluster, IN_FORCE, || site.add_caller("worker", rights)).await;
     admin.destroy(queue).await.unwrap();
     assert_eq!(pop(&worker).await, (Some(1), true));
+}
+
+#[tokio::test]
+async fn a_receive_that_waits_gets_no_job_once_its_permission_is_gone() {
+    let site = Site::new();
+    site.add_caller("worker", "work = ['gone', 'kept']");
+    let cluster = site.start(1, &[]).await;
+    let [admin, worker] = ["admin", "worker"].map(|name| client(&cluster, site.options(name)));
+    let receive = async |client: &Client, queue| {
+        let options = ReceiveOptions::default().worker(queue).wait(LIMIT);
+        let received = client.receive_jobs(&[queue], options).await;
+        received.map(|it| it.answer.jobs[0].attempts).map_err(|error| error.reason().to_owned())
+    };
+    let take_away = async {
+        let waits = || site.run(&cluster, "admin", &["workers"]).out;
+        until("both receives wait", || ["gone", "kept"].iter().all(|it| waits().contains(it)))
+            .await;
+        let less = site.read("callers.toml").replace("'gone', ", "");
+        change(&cluster, IN_FORCE, || site.write("callers.toml", &less)).await;
+        for queue in ["gone", "kept"] {
+            admin.send(queue, ["job"]).await.unwrap();
+        }
+    };
+    let (gone, kept, ()) =
+        tokio::join!(receive(&worker, "gone"), receive(&worker, "kept"), take_away);
+    assert_eq!((gone, kept), (Err("RIGHT_MISSING".to_owned()), Ok(1)));
+    assert_eq!(receive(&admin, "gone").await, Ok(1));
+}
+
+#[tokio::test]
+async fn status_warns_while_a_token_keeps_being_refused() {
+    let (site, stranger) = (Site::new(), Site::new());
+    let cluster = site.start(1, &[]).await;
+    let line = Line::open(cluster.replicas[0].grpc, &tls(&site))
+        .await
+        .unwrap()
+        .as_caller(&stranger, "admin");
+    let begun = Instant::now();
+    while !site.status(&cluster, "/security/warnings")[0].to_string().contains("TOKEN_INVALID") {
+        assert!(begun.elapsed() < 2 * LIMIT, "no warning");
+        line.is_refused("TOKEN_INVALID", "sha256:").await;
+    }
 }
 
 #[tokio::test]
@@ -244,7 +286,7 @@ async fn commands_on_many_items_or_queues_do_what_the_rights_allow() {
     let admin = client(&cluster, site.options("admin"));
     for _ in 0..11 {
         admin.send_jobs("closed", ["x"; 100]).await.unwrap();
-        let options = ftqueue::ReceiveOptions::default().max_items(100);
+        let options = ReceiveOptions::default().max_items(100);
         let jobs = admin.receive_jobs(&["closed"], options).await.unwrap().answer.jobs;
         let leases: Vec<_> = jobs.iter().map(|job| job.lease).collect();
         admin.release(&leases, ftqueue::Release::failed("no").dead()).await.unwrap();

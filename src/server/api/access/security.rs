@@ -69,6 +69,7 @@ impl Security {
             warnings.extend(ca.get().dates.warnings());
         }
         warnings.extend(self.files.iter().flat_map(Watching::warnings));
+        warnings.extend(gate.audit.warning());
         let tls = match identity {
             None => "off",
             Some(_) if gate.tls_optional => "optional",

@@ -2,10 +2,12 @@
 //!
 //! ```text
 //! changes  the old and the new values of queues, schedules and callers
+//! lockout  credentials that keep being refused
 //! sums     what can happen many times a second: refusals, declarations and reads
 //! ```
 
 pub(in crate::server::api) mod changes;
+mod lockout;
 pub(super) mod sums;
 
 use std::net::SocketAddr;

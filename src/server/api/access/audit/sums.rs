@@ -4,11 +4,12 @@
 use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use tracing::{info, warn};
 
 use super::TARGET;
+use super::lockout::Lockout;
 use crate::model::operation::QueueId;
 use crate::model::text::beginning;
 use crate::net::tasks;
@@ -66,6 +67,7 @@ impl Sum {
 struct Sums {
     /// Since the start, by reason.
     refusals: BTreeMap<&'static str, u64>,
+    lockout: Option<Lockout>,
     /// The topics that had a line within their interval, and their next line.
     recent: HashMap<Who, HashMap<Topic, Option<Sum>>>,
 }
@@ -113,7 +115,14 @@ pub(crate) struct Audit(Arc<Mutex<Sums>>);
 impl Audit {
     /// Logs a refusal at once, or with the next line of its caller and reason.
     pub(in crate::server::api) fn refused(&self, address: SocketAddr, call: &str, denial: &Denial) {
-        *self.lock().refusals.entry(denial.reason()).or_default() += 1;
+        let mut sums = self.lock();
+        *sums.refusals.entry(denial.reason()).or_default() += 1;
+        // Libraries try calls that they can do without, and anybody can call without credentials.
+        if denial.reason().ends_with("_INVALID") {
+            sums.lockout =
+                Some(Lockout::after(sums.lockout.take(), denial.reason(), Instant::now()));
+        }
+        drop(sums);
         let first = || Sum { why: Some(denial.to_string()), ..Sum::new(address, call) };
         self.add(denial.caller(), Topic::Refused(denial.reason()), 0, first);
     }
@@ -157,6 +166,11 @@ impl Audit {
     /// How many calls were refused since the start, by reason.
     pub(crate) fn totals(&self) -> BTreeMap<&'static str, u64> {
         self.lock().refusals.clone()
+    }
+
+    /// For `status`, while credentials keep being refused.
+    pub(in crate::server::api) fn warning(&self) -> Option<String> {
+        self.lock().lockout.as_ref()?.warning(Instant::now())
     }
 
     fn lock(&self) -> MutexGuard<'_, Sums> {
