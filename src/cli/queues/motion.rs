@@ -12,11 +12,13 @@ const BLOCKED_MS: u64 = 60_000;
 
 /// The share of failed attempts from which a queue is said to fail. The web console has the same.
 const FAILING: f64 = 0.2;
+/// Fewer failures a second are single cases, even in a quiet queue.
+const FEW: f64 = 0.05;
 
 /// Whether many of the attempts of the last minute have failed.
 pub(in crate::cli) fn keeps_failing(queue: &QueueStatus) -> bool {
     let failed = queue.failed_per_second;
-    !queue.paused && failed > 0.0 && failed >= FAILING * (failed + queue.out_per_second)
+    !queue.paused && failed >= FEW && failed >= FAILING * (failed + queue.out_per_second)
 }
 
 /// How one queue moves. The fields are those of `QueueStatus`.

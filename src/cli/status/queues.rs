@@ -75,7 +75,7 @@ pub(super) fn paragraphs(queues: &[QueueStatus]) -> Vec<String> {
     if let [first, others @ ..] = &names(queues, keeps_failing)[..] {
         paragraphs.push(format!(
             "Many attempts have failed in {} in the last minute. `ftqueue tasks {name}` shows their errors. \
-             `ftqueue pause {name}` keeps jobs from using up their attempts.",
+             If that goes on, `ftqueue pause {name}` keeps jobs from using up their attempts.",
             first_of(first, others.len()),
             name = quoted_visibly(first)
         ));
