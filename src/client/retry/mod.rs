@@ -138,9 +138,11 @@ pub(super) async fn call<C: Cluster>(
         let is_misconfigured = last_round.iter().all(|(_, failure)| failure.is_misconfigured);
         let now = Instant::now();
         let left = deadline.saturating_duration_since(now);
-        // So does the caller's share or quota. The last round is often too short for any answer.
+        // So does the caller's share or quota, or any refusal if the last round has none. That is often too short for an answer.
+        let is_told = |(_, it): &(_, Failure)| it.cause == FailureCause::Replica;
         let keeps_refusal = left < LEAST_ROUND
-            && last_round.iter().any(|(_, failure)| failure.metadata.contains_key("resource"));
+            && (last_round.iter().any(|(_, failure)| failure.metadata.contains_key("resource"))
+                || last_round.iter().any(is_told) && !failures.iter().any(is_told));
         if !failures.is_empty()
             && !keeps_refusal
             && (!is_misconfigured || failures.iter().any(tells))

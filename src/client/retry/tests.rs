@@ -159,9 +159,20 @@ async fn a_caller_is_refused_only_if_most_replicas_say_so() {
         assert_eq!(reason(&script.call().await), ("NO_VIEW", Outcome::NotExecuted));
         let alone = Script::new(&[denied, &[Try::Nobody]]).call().await.result.unwrap_err();
         assert!(alone.is_denial() && alone.is_in_doubt, "{alone:?}");
-        let script = Script::new(&[&[NOT_EXECUTED], denied, denied]);
-        assert_eq!(reason(&script.call().await), ("DENIED", Outcome::NotExecuted));
+        let script = Script::new(&[&[UNKNOWN], denied, denied]);
+        assert_eq!(reason(&script.call().await), ("DENIED", Outcome::Unknown));
         assert_eq!((script.tries().len(), script.started.elapsed()), (3, Duration::ZERO));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_last_round_that_is_cut_short_does_not_hide_what_a_replica_said() {
+    for milliseconds in (3_000..4_000).step_by(20) {
+        let script = Script::new(&[&[Try::Hang], &[Try::Nobody], &[UNKNOWN]]);
+        let deadline = script.started + Duration::from_millis(milliseconds);
+        let tried =
+            call(&script, Bounds { deadline, maybe_executed: false }, pending(), |_| ()).await;
+        assert_eq!((reason(&tried).0, &tried.location), ("NO_MAJORITY", &at(2)), "{milliseconds}");
     }
 }
 
@@ -295,10 +306,7 @@ async fn a_verdict_ends_the_call() {
             Outcome::Unknown,
         ),
         // It says nothing of the try before it.
-        (
-            Try::Refuse(Code::PermissionDenied, "RIGHT_MISSING", Outcome::NotExecuted),
-            Outcome::Unknown,
-        ),
+        (Try::Refuse(Code::OutOfRange, "TOO_LATE", Outcome::NotExecuted), Outcome::Unknown),
     ] {
         let script = Script::new(&[&[UNKNOWN], &[verdict]]);
         let tried = script.call().await;
