@@ -41,8 +41,12 @@ func (w *Worker) declare() (keep func(), canNote bool, err error) {
 	m := &missing{w, map[string]*refusedDeclaration{}, map[string]declaredQueue{}}
 	w.update(func() { clear(w.withheld) })
 	keep = m.keep
+	// What can refuse the worker comes first: a release that cannot start must not undo the one that runs.
+	if err = w.checkPermission(); err == nil {
+		err = w.persist(w.accepting, func() error { return m.store(w.accepting, w.resultsQueues()...) })
+	}
 	switch {
-	case w.config.NoDeclare:
+	case err != nil || w.config.NoDeclare:
 	case w.client.config.App != "":
 		r := newRelease(w, m)
 		keep, err = r.keep, w.persist(w.accepting, r.begin)
@@ -50,11 +54,22 @@ func (w *Worker) declare() (keep func(), canNote bool, err error) {
 	default:
 		canNote, err = true, w.persist(w.accepting, func() error { return m.declare(w.accepting, w.allDeclarations()) })
 	}
-	if err == nil {
-		err = w.persist(w.accepting, func() error { return m.store(w.accepting, w.resultsQueues()...) })
-	}
 	m.tell()
 	return keep, canNote, err
+}
+
+// checkPermission returns what a Receive would for a lack of `work`. No job has this id, so the calls change nothing.
+func (w *Worker) checkPermission() error {
+	if w.config.NoDeclare || (w.client.config.App == "" && len(w.allDeclarations()) == 0) {
+		return nil
+	}
+	for _, queue := range w.served() {
+		if _, err := call(w.accepting, w, w.client.API.Renew, api.RenewRequest{Queue: queue, IDs: []uint64{1 << 63}}); unless(err, ErrNotFound) != nil {
+			// The fake has no permissions, and no calls by id.
+			return unless(err, ErrUnsupported)
+		}
+	}
+	return nil
 }
 
 func (w *Worker) allDeclarations() (all []declaration) {

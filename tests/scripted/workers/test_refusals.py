@@ -123,6 +123,40 @@ def test_a_worker_that_is_refused_from_its_start_ends(bench, wrong):
     assert wrong[2] in bench.log()
 
 
+@probed
+@pytest.mark.parametrize(
+    ("name", "new", "lack"),
+    [
+        ({"app": "shop"}, {"topic_queue": "pdf"}, "work on queue pdf"),
+        ({}, {"topic_queue": "pdf"}, "work on queue pdf"),
+        ({"app": "shop"}, {"topic_queue": QUEUE, "keep_result": 60}, "manage on queue ftqueue.results.jobs"),
+    ],
+    ids=["named", "unnamed", "results"],
+)
+def test_a_release_that_lacks_a_permission_ends_before_it_changes_anything(bench, name, new, lack):
+    def stored():
+        schedules = [it.name for it in bench.client.list_schedules(QUEUE)]
+        subscriptions = [(it.queue, it.pattern) for it in bench.client.list_subscriptions()]
+        return schedules, subscriptions, [it.name for it in bench.client.list_queues()]
+
+    others = "".join(f'{it} = ["*"]\n' for it in ("push", "read", "subscribe", "publish"))
+    others += f'manage = ["{QUEUE}", "pdf", "ftqueue.releases.*"]\n'
+    break_file(bench, 0, ("worker", f'{others}work = ["{QUEUE}", "ftqueue.*"]'))
+    bench.start(topic="paid", topic_queue=QUEUE, cron_queue=QUEUE, **name)
+    bench.send("sleep")
+    assert bench.until_settled() == []
+    bench.worker.terminate()
+    assert bench.worker.wait(PATIENCE) == 0
+    before, ids = stored(), bench.send("sleep")
+    assert before[:2] == (["report"], [(QUEUE, "paid")])
+
+    bench.start(topic="sent", **new, **name)
+    assert bench.worker.wait(PATIENCE) == 1
+    assert f"lacks the right {lack}" in bench.log()
+    assert stored() == before
+    assert [(it.id, it.attempts) for it in bench.jobs("ready")] == [(*ids, 0)]
+
+
 def start_job(bench, **settings):
     bench.set(max_attempts=1, lease=600)
     ids = bench.send("hold")

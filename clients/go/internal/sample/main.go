@@ -77,6 +77,9 @@ func main() {
 
 func task[A any](name string, function func(context.Context, *ftqueue.Job, A) (any, error), options ...ftqueue.TaskOption) {
 	attempts, _ := strconv.Atoi(os.Getenv("MAX_ATTEMPTS"))
+	if keep := seconds(os.Getenv("KEEP_RESULT")); keep > 0 {
+		options = append(options, ftqueue.KeepResult(keep))
+	}
 	ftqueue.NewResultTask[A, any](name, ftqueue.Queue("jobs"), ftqueue.MaxAttempts(uint32(attempts))).Using(options...).Handle(worker, func(ctx context.Context, job *ftqueue.Job, args A) (any, error) {
 		note("begin", job)
 		result, err := function(ctx, job, args)

@@ -41,19 +41,21 @@ export class Declarer {
   }
 
   /** After an outage, call it again. */
-  async begin(): Promise<void> {
-    await this.#release?.begin();
+  async begin(signal: AbortSignal): Promise<void> {
     const all = this.declares ? declarationsOf(this.app) : [];
-    if (!this.#release) await this.#missing.declare(all.filter(({ kind }) => kind !== "results"));
+    const ofRelease = all.filter(({ kind }) => kind !== "results");
+    const own = this.app.handled().filter(({ queue }) => this.queues.includes(queue));
+    // What can refuse the worker comes first: a release that cannot start must not undo the one that runs.
+    if (this.#release || ofRelease.length) await this.#checkPermission(signal);
     for (const declaration of all) if (declaration.kind === "results") await this.#missing.store(declaration);
-    await this.#declareTasks();
-    if (this.declares && !this.#release?.hasFailed) await noteRenames(this.app, this.queues);
-    for (const task of this.app.handled().filter(({ queue }) => this.queues.includes(queue))) {
-      const { queue, options } = task;
+    for (const { queue, options } of own) {
       const store = () => this.settler.keepResults(queue, millis(options.keepResult ?? 0));
       if (options.keepResult) await this.#missing.store({ queue, kind: "results", what: `the results queue of ${queue}`, store });
-      await this.#warnIfCapped(task);
     }
+    await (this.#release?.begin() ?? this.#missing.declare(ofRelease));
+    await this.#declareTasks();
+    if (this.declares && !this.#release?.hasFailed) await noteRenames(this.app, this.queues);
+    for (const task of own) await this.#warnIfCapped(task);
     if (this.app.isCurrent) await this.#warnIfOlder();
   }
 
@@ -84,6 +86,13 @@ export class Declarer {
       await this.#missing.renew(signal);
       onRound();
     }
+  }
+
+  /** Throws what a Receive would for a lack of `work`. No job has this id, so the calls change nothing. */
+  async #checkPermission(signal: AbortSignal): Promise<void> {
+    // The fake has no permissions, and no calls by id.
+    for (const queue of this.queues)
+      await this.app.client.call("Renew", { queue, ids: [2n ** 63n] }, { signal }).catch(ignore("NOT_FOUND", "UNIMPLEMENTED"));
   }
 
   /** A queue can be deleted, or another release declared. */

@@ -184,7 +184,7 @@ export class Worker {
 
     const work = this.#work()
       .catch((error) => {
-        if (!isOutage(error)) this.#failure ??= error;
+        if (!isOutage(error) && error !== this.#draining.signal.reason) this.#failure ??= error;
       })
       .finally(() => this.#drain());
     await new Promise<void>((resolve) => onAbort(this.#draining.signal, resolve));
@@ -278,11 +278,12 @@ export class Worker {
       this.#keeper?.tell({ cannotBegin: isOutage(error) });
       throw error;
     };
-    await this.#settler.persist(() => this.#declarer.begin().catch(noteOutage), this.#draining.signal, isOutage);
+    const { signal } = this.#draining;
+    await this.#settler.persist(() => this.#declarer.begin(signal).catch(noteOutage), signal, isOutage);
     this.#keeper?.tell({ cannotBegin: false });
     if (this.#keeper)
       this.app.logger.info(`worker ${this.#name} runs up to ${this.#concurrency} jobs of ${this.#queues.join(", ")}`);
-    this.#declarer.keep(this.#draining.signal, () => this.#wake());
+    this.#declarer.keep(signal, () => this.#wake());
     // The turn lets all jobs that end together share the next Receive.
     for (let suspect: Attempt | undefined; !this.#isDraining; await nextTurn()) {
       if (this.#isStuck) {

@@ -101,6 +101,7 @@ for (const [name, handler] of Object.entries(handlers)) {
   }, {
     timeLimit: name === "patient" ? undefined : setting("TIME_LIMIT"),
     maxAttempts: Number(process.env.MAX_ATTEMPTS ?? 0),
+    keepResult: setting("KEEP_RESULT"),
     batch: name === "total",
   });
 }

@@ -25,7 +25,7 @@ def note(what, job):
 
 
 def task(function):
-    @app.task(name=function.__name__, **setting("TIME_LIMIT"), **setting("MAX_ATTEMPTS"))
+    @app.task(name=function.__name__, **setting("TIME_LIMIT"), **setting("MAX_ATTEMPTS"), **setting("KEEP_RESULT"))
     def noted(job):
         note("begin", job)
         function(job, float(job.item.headers["seconds"]))

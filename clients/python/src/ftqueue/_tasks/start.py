@@ -1,5 +1,6 @@
-"""What a worker checks when it starts. It only warns."""
+"""What a worker checks when it starts."""
 
+import contextlib
 import dataclasses
 import logging
 from collections.abc import Iterable
@@ -15,6 +16,13 @@ from .rules import DEFAULT_ATTEMPTS, LONGEST_NAME
 log = logging.getLogger("ftqueue")
 # In seconds: the timeout of a probe, and the pause between two.
 _PROBE, _PAUSE = 2.0, 1.0
+
+
+def check_permission(session: Session, served: Iterable[str]) -> Steps[None]:
+    """Raises what a Receive would for a lack of `work`. No job has this id, so the calls change nothing."""
+    for queue in served:
+        with contextlib.suppress(NotFound):
+            yield from session.call("Renew", pb.RenewRequest(queue=queue, ids=[2**63]))
 
 
 def check_attempts(session: Session, declared: Declared, tasks: Iterable[TaskFacts]) -> Steps[None]:

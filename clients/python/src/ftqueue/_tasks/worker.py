@@ -220,16 +220,19 @@ class Worker:
             self._keeper.close()
 
     async def _begin(self) -> None:
-        missing = self._missing
+        missing, session = self._missing, self._client._session
+        # What can refuse the worker comes first: a release that cannot start must not undo the one that runs.
+        if self._declared and (self._release or self._declared.queue_names()) and not self._settler.has_started:
+            await self._settler.persist(lambda: run_async(start.check_permission(session, self._queues)))
+        own = [task for task in self._tasks.values() if task.queue in self._queues]
+        await self._settler.persist(lambda: run_async(missing.store(*self._settler.bounds.of(own))))
         if release := self._release:
             await self._settler.persist(lambda: run_async(release.begin()))
         elif declared := self._declared:
-            await self._settler.persist(lambda: run_async(missing.declare(declared.all(self._client._session))))
-        own = [task for task in self._tasks.values() if task.queue in self._queues]
-        await self._settler.persist(lambda: run_async(missing.store(*self._settler.bounds.of(own))))
+            await self._settler.persist(lambda: run_async(missing.declare(declared.all(session))))
         missing.tell()
         self._rounds = asyncio.create_task(self._keep_declaring())
-        session, code = self._client._session, self._settler.declared
+        code = self._settler.declared
         handlers, attempts = rules_of(session, code, self._tasks, self._queues, may_set=bool(self._declared))
         await self._settler.persist(lambda: run_async(handlers.begin()))
         await self._settler.persist(lambda: run_async(attempts.begin()))
