@@ -83,12 +83,12 @@ async fn status_names_full_queues_and_pauses_that_hold_jobs_back() {
 async fn status_and_queues_name_jobs_that_fail_or_are_dead() {
     let cluster = &Cluster::start_with(1, &[QUICK]).await;
     let client = &client_of(cluster);
-    for (queue, count) in [("broken", 9), ("mostly", 10), ("sound", 1)] {
+    for (queue, count) in [("broken", 9), ("mostly", 50), ("sound", 1)] {
         send(client, queue, (0..count).map(|_| NewJob::new("job"))).await;
     }
     bury(client, "broken", 9, "HTTP 503").await;
-    bury(client, "mostly", 1, "HTTP 404").await;
-    client.ack(&leases(&take(client, "mostly", "w", 9).await)).await.unwrap();
+    bury(client, "mostly", 5, "HTTP 404").await;
+    client.ack(&leases(&take(client, "mostly", "w", 45).await)).await.unwrap();
     let named = || {
         let status = json(cluster, &["status"]).remove(0);
         json!([status["failing_queues"], status["queues_with_dead_jobs"]])
@@ -96,7 +96,7 @@ async fn status_and_queues_name_jobs_that_fail_or_are_dead() {
     until("the rates are known", || named() == json!([["broken"], ["broken", "mostly"]])).await;
     let text = ok(cluster, &["status"]).replace('\n', " ");
     for told in
-        ["attempts have failed in broken in", "10 jobs are dead in broken and 1 other queue"]
+        ["attempts have failed in broken in", "14 jobs are dead in broken and 1 other queue"]
     {
         assert!(text.contains(told), "{text}");
     }
