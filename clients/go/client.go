@@ -31,14 +31,15 @@ func NewClient(config Config) (*Client, error) {
 		return nil, fmt.Errorf(`ftqueue: this library has no Defaults %q: use "0.6"`, config.Defaults)
 	}
 	if config.Caller == nil {
-		if err := c.config.complete(); err != nil {
+		tokens := &tokenSource{}
+		if err := c.config.complete(tokens); err != nil {
 			return nil, fmt.Errorf("ftqueue: %w", err)
 		}
 		// It is no error, because a mesh or a tunnel can encrypt.
 		if endpoint := c.config.exposesToken(); endpoint != "" {
 			slog.Warn("ftqueue: the token travels unencrypted: set TLSCA or FTQUEUE_TLS_CA", "endpoint", endpoint)
 		}
-		session := newSession(&c.config)
+		session := newSession(&c.config, tokens)
 		c.API.Caller, c.close = session, session.close
 	}
 	return c, nil

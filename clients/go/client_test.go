@@ -164,6 +164,24 @@ func TestATokenFileIsCheckedAndReadAgainAfterARefusal(t *testing.T) {
 	s.is(client.Publish(s.ctx, "news", nil), nil)
 }
 
+func TestTheLastGoodTokenOutlastsItsFile(t *testing.T) {
+	s, file := newSite(t, nil), filepath.Join(t.TempDir(), "token")
+	endpoints := []string{mock(t, map[string]http.HandlerFunc{"Publish": func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Authorization") != "Bearer ftq_good" {
+			refuse("unauthenticated", "TOKEN_INVALID")(w, r)
+		}
+	}})}
+	config := ftqueue.Config{TokenFile: file, Endpoints: endpoints}
+	for _, spoil := range []func() error{func() error { return os.Truncate(file, 0) }, func() error { return os.Remove(file) }} {
+		s.is(os.WriteFile(file, []byte("ftq_good"), 0o600), nil)
+		client := must(ftqueue.NewClient(config))
+		defer client.Close()
+		s.is(spoil(), nil)
+		s.is(client.Publish(s.ctx, "news", nil), nil)
+		s.equal(failure(ftqueue.NewClient(config)) != nil, true)
+	}
+}
+
 func TestMutualTLSChecksTheName(t *testing.T) {
 	s, file := newSite(t, nil), filepath.Join(t.TempDir(), "all.pem")
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

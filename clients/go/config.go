@@ -7,11 +7,13 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"ftqueue/api"
@@ -53,6 +55,29 @@ type Config struct {
 	Caller api.Caller
 }
 
+// A tokenSource keeps the last good token, because a file that is rewritten in place is unusable for a moment.
+type tokenSource struct {
+	mu        sync.Mutex
+	last      string
+	hasWarned bool
+}
+
+func (s *tokenSource) read(config *Config) (string, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	token, err := config.readToken()
+	switch {
+	case err == nil:
+		s.last, s.hasWarned = token, false
+	case s.last == "":
+		return "", err
+	case !s.hasWarned:
+		s.hasWarned = true
+		slog.Warn("ftqueue: cannot use the token file, so the last good token stays in use", "error", err)
+	}
+	return s.last, nil
+}
+
 var (
 	endpointPattern = regexp.MustCompile(`^(\[[\w:.%]+\]|[\w.-]+):[1-9]\d{0,4}$`)
 	tokenPattern    = regexp.MustCompile(`^ftq_[!-~]+$`)
@@ -70,7 +95,7 @@ func (c *Config) exposesToken() string {
 }
 
 // complete fills in the defaults, and checks the result.
-func (c *Config) complete() error {
+func (c *Config) complete(tokens *tokenSource) error {
 	if c.Endpoints = slices.Clone(c.Endpoints); len(c.Endpoints) == 0 {
 		c.Endpoints = strings.Split(cmp.Or(os.Getenv("FTQUEUE_ENDPOINTS"), "127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003"), ",")
 	}
@@ -97,7 +122,7 @@ func (c *Config) complete() error {
 		return errors.New("give Token or TokenFile, not both")
 	}
 	_, tlsErr := c.readTLS("")
-	_, tokenErr := c.readToken()
+	_, tokenErr := tokens.read(c)
 	return errors.Join(tlsErr, tokenErr)
 }
 

@@ -40,10 +40,10 @@ type link struct {
 }
 
 // dial connects to one address of an endpoint.
-func dial(ctx context.Context, config *Config, endpoint, address string) (*link, *Error) {
+func dial(ctx context.Context, config *Config, tokens *tokenSource, endpoint, address string) (*link, *Error) {
 	host, _, _ := net.SplitHostPort(endpoint)
 	secure, tlsErr := config.readTLS(host)
-	token, err := config.readToken()
+	token, err := tokens.read(config)
 	if err = cmp.Or(err, tlsErr); err != nil {
 		return nil, notConnected(err)
 	}

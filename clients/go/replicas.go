@@ -23,6 +23,7 @@ const (
 // replicas chooses which replica a client calls. All calls share one link, until a try on it fails.
 type replicas struct {
 	config *Config
+	tokens *tokenSource
 	// It ends when the client is closed.
 	open context.Context
 
@@ -134,7 +135,7 @@ func (r *replicas) connect(ctx context.Context, endpoint string) (*link, *Error)
 	addresses = after(addresses, r.failedAddress)
 	r.mu.Unlock()
 	return race(ctx, addresses, func(ctx context.Context, address string) (*link, *Error) {
-		return dial(ctx, r.config, endpoint, address)
+		return dial(ctx, r.config, r.tokens, endpoint, address)
 	})
 }
 

@@ -36,9 +36,9 @@ type session struct {
 	unanswered unanswered
 }
 
-func newSession(config *Config) *session {
+func newSession(config *Config, tokens *tokenSource) *session {
 	s := &session{named: make(chan struct{}, maxNames), idleNames: make(chan api.RequestName, maxNames)}
-	s.config, s.endpoints = config, config.Endpoints
+	s.config, s.tokens, s.endpoints = config, tokens, config.Endpoints
 	s.open, s.cancel = context.WithCancel(context.Background())
 	return s
 }

@@ -1,6 +1,7 @@
 //! Whom a client trusts, and how it says who it is. The files are read again for each connection.
 
 use std::fmt;
+use std::mem;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -27,17 +28,25 @@ pub(crate) struct Credentials {
 pub(crate) struct Source {
     path: PathBuf,
     kept: Arc<Mutex<Option<File>>>,
+    last_token: Arc<Mutex<LastToken>>,
+}
+
+/// The last good header from a token file, and whether a warning has followed it.
+#[derive(Default)]
+struct LastToken {
+    header: Option<HeaderValue>,
+    has_warned: bool,
 }
 
 impl Source {
     pub(crate) fn file(path: PathBuf) -> Self {
-        Self { path, kept: Arc::default() }
+        Self { path, kept: Arc::default(), last_token: Arc::default() }
     }
 
     /// Content that errors call by this name.
     pub(crate) fn given(name: &str, bytes: Vec<u8>) -> Self {
         let kept = Some(File { path: name.into(), bytes });
-        Self { path: name.into(), kept: Arc::new(Mutex::new(kept)) }
+        Self { path: name.into(), kept: Arc::new(Mutex::new(kept)), last_token: Arc::default() }
     }
 
     pub(crate) fn path(&self) -> &Path {
@@ -55,6 +64,26 @@ impl Source {
             *kept = Some(file.clone());
         }
         Ok(file)
+    }
+
+    /// The header for its token. A file that is rewritten in place is unusable for a moment, so its last good token stays.
+    fn token(&self) -> Result<HeaderValue, String> {
+        let mut last = self.last_token.lock().unwrap_or_else(PoisonError::into_inner);
+        match self.read().and_then(|file| bearer(&file)) {
+            Ok(header) => {
+                *last = LastToken { header: Some(header.clone()), has_warned: false };
+                Ok(header)
+            }
+            Err(why) => {
+                let Some(header) = last.header.clone() else { return Err(why) };
+                if !mem::replace(&mut last.has_warned, true) {
+                    tracing::warn!(
+                        "cannot use the token file, so the last good token stays in use: {why}"
+                    );
+                }
+                Ok(header)
+            }
+        }
     }
 }
 
@@ -103,7 +132,7 @@ impl Credentials {
                 Some((chain, key)) => Some((chain.read()?, key.read()?)),
                 None => None,
             },
-            token: self.token.as_ref().map(|token| bearer(&token.read()?)).transpose()?,
+            token: self.token.as_ref().map(Source::token).transpose()?,
         })
     }
 }
@@ -124,4 +153,30 @@ fn bearer(file: &File) -> Result<HeaderValue, String> {
         header.ok_or_else(|| file.error("expected one token, which begins with ftq_"))?;
     header.set_sensitive(true);
     Ok(header)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    #[test]
+    fn the_last_good_token_outlasts_its_file() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("token");
+        let credentials =
+            Credentials { token: Some(Source::file(path.clone())), ..Credentials::default() };
+        let read = || credentials.clone().read_blocking().map(|it| it.token.unwrap());
+        fs::write(&path, "").unwrap();
+        assert!(read().unwrap_err().contains("expected one token"));
+        for token in ["ftq_old", "ftq_new"] {
+            fs::write(&path, token).unwrap();
+            assert_eq!(read().unwrap(), format!("Bearer {token}"));
+            fs::write(&path, "").unwrap();
+            assert_eq!(read().unwrap(), format!("Bearer {token}"));
+            fs::remove_file(&path).unwrap();
+            assert_eq!(read().unwrap(), format!("Bearer {token}"));
+        }
+    }
 }

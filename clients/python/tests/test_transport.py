@@ -217,6 +217,21 @@ def test_a_reconnect_reads_the_token_again(tmp_path: Path, monkeypatch: pytest.M
     assert [b"Bearer ftq_new" in request for request in sent if b"/DeleteQueue" in request] == [False, True]
 
 
+@pytest.mark.parametrize("spoil", [Path.unlink, lambda file: file.write_text("")], ids=["missing", "empty"])
+def test_the_last_good_token_outlasts_its_file(tmp_path: Path, caplog: pytest.LogCaptureFixture, spoil: Any) -> None:
+    (file := tmp_path / "token").touch()
+    with responding(LAST, []) as server:
+        with pytest.raises(ftqueue.Error, match="expected one token"):
+            Client(server.endpoint, token_file=file, timeout=1).delete_queue("q")
+        for times in (1, 2):
+            file.write_text("ftq_good")
+            client = Client(server.endpoint, token_file=file, timeout=10, failover_after=30)
+            spoil(file)
+            client.delete_queue("q")
+            client.delete_queue("q")
+            assert caplog.text.count("last good token") == times
+
+
 def test_a_fork_error_keeps_the_unknown_outcome_of_an_earlier_try(monkeypatch: pytest.MonkeyPatch) -> None:
     exchange = connection.Connection.exchange
 

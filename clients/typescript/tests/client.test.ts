@@ -2,13 +2,14 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import dns from "node:dns";
 import { once } from "node:events";
-import { appendFileSync, copyFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, copyFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import http2 from "node:http2";
 import { type AddressInfo, connect, createServer, type Server } from "node:net";
+import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { test } from "node:test";
 import { type api, Client } from "ftqueue";
-import { newApp, startCluster, until } from "./support.ts";
+import { newApp, scratch, startCluster, until } from "./support.ts";
 
 const cluster = await startCluster(3);
 const push = { queue: "plain", items: [{ text: "hi" }] };
@@ -180,6 +181,27 @@ test("TLS checks the name, a token is read again, and a certificate names a call
   appendFileSync(file("callers.toml"), '\n[callers.own]\ncertificates = ["own"]\npush = ["plain"]\n');
   const own = new Client({ ...options, tokenFile: "", tlsCert: file("own.pem"), tlsKey: file("own.key") });
   await until("the replica knows the caller", () => own.call("Push", push).catch(() => false));
+});
+
+test("the last good token outlasts its file", async () => {
+  const tokens: unknown[] = [];
+  const server = http2.createServer((request, response) => {
+    tokens.push(request.headers.authorization);
+    response.writeHead(200, { "content-type": "application/json" }).end("{}");
+  });
+  const options = { endpoints: await listen(server), tokenFile: join(scratch(), "token") };
+  const warnings: unknown[] = [];
+  process.on("warning", (warning) => Object(warning).code === "FTQUEUE_TOKEN_FILE" && warnings.push(warning));
+  writeFileSync(options.tokenFile, "");
+  await assert.rejects(new Client({ ...options, timeout: 50 }).call("Push", push), /expected one token/);
+  for (const spoil of [truncateSync, rmSync]) {
+    writeFileSync(options.tokenFile, `ftq_${spoil.name}`);
+    const clients = [new Client(options), new Client(options)];
+    spoil(options.tokenFile);
+    for (const client of clients) await client.call("Push", push);
+  }
+  assert.deepEqual([...new Set(tokens)], ["Bearer ftq_truncateSync", "Bearer ftq_rmSync"]);
+  assert.equal(warnings.length, 2);
 });
 
 test("pings end a long wait at a paused replica", async () => {

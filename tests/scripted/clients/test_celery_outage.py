@@ -131,10 +131,7 @@ def test_a_worker_warns_once_for_each_running_task_whose_lease_is_not_renewed(si
     assert worker.said("finished") == ["renewed", "running", "next"]
 
 
-@pytest.mark.parametrize(
-    ("fault", "reason"),
-    [("unknown caller", "TOKEN_INVALID"), ("no permission", "RIGHT_MISSING"), ("no token", "expected one token")],
-)
+@pytest.mark.parametrize(("fault", "reason"), [("unknown caller", "TOKEN_INVALID"), ("no permission", "RIGHT_MISSING")])
 def test_a_refused_worker_keeps_its_task_and_goes_on_by_itself(binary, tmp_path, fault, reason):
     with Cluster(1, program=binary, secure=True) as cluster, contextlib.ExitStack() as cleanup:
         site, admin = Site(cluster, cleanup), cluster.client()
@@ -162,14 +159,7 @@ def test_a_refused_worker_keeps_its_task_and_goes_on_by_itself(binary, tmp_path,
         wait_for("the start", lambda: worker.said("started"))
         [slow] = admin.list_items(site.queue)
 
-        if fault == "no token":
-            token_file.write_text("")
-            # The file is read for each new connection.
-            cluster.kill(0)
-            cluster.start(0)
-            cluster.wait()
-        else:
-            allow(*([token.stderr] if fault == "no permission" else []))
+        allow(*([token.stderr] if fault == "no permission" else []))
         wait_for("the end of the lease", lambda: admin.get_queue(site.queue).ready)
         wait_for("the reason", lambda: any(reason in line for line in logged(worker, "trying again")))
         # Otherwise the usual renewal could come before the next Receive by luck.
@@ -246,7 +236,7 @@ def test_a_send_of_the_tasks_own_code_still_fails_in_an_outage(site, gate):
     assert wait_for("the error", lambda: worker.said("raised")) == ["OperationalError"]
 
 
-@pytest.mark.parametrize("fault", ["unknown caller", "no token", "no push"])
+@pytest.mark.parametrize("fault", ["unknown caller", "no push"])
 def test_a_retry_waits_for_a_refused_token_but_not_for_a_permission(binary, tmp_path, gate, fault):
     with Cluster(1, program=binary, secure=True) as cluster, contextlib.ExitStack() as cleanup:
         site, admin = Site(cluster, cleanup), cluster.client()
@@ -267,14 +257,25 @@ def test_a_retry_waits_for_a_refused_token_but_not_for_a_permission(binary, tmp_
         site.configure(broker_transport_options={"tls_ca": cluster.options["tls_ca"], "token_file": str(token_file)})
         wait_for("the caller", is_sent)
         worker = at_the_gate(site, ["autoretry"])
-        if fault == "no token":
-            token_file.write_text("")
-        else:
-            allow([token.stderr, 'work = ["*"]'] if fault == "no push" else [])
-            wait_for("the refusal", lambda: not is_sent())
+        allow([token.stderr, 'work = ["*"]'] if fault == "no push" else [])
+        wait_for("the refusal", lambda: not is_sent())
         gate.touch()
         wait_for("the send", lambda: waits(worker) or admin.get_queue(site.queue).dead)
-        token_file.write_text(token.stdout)
         allow(everything)
         wait_for("the end", lambda: worker.said("finished") or admin.get_queue(site.queue).dead)
         assert worker.said("finished") == ([] if fault == "no push" else ["autoretry"])
+
+
+def test_a_worker_goes_on_while_its_token_file_is_empty(binary, tmp_path, gate):
+    with Cluster(1, program=binary, secure=True) as cluster, contextlib.ExitStack() as cleanup:
+        site, token_file = Site(cluster, cleanup), tmp_path / "token"
+        token_file.write_bytes((cluster.folder / "certs/admin.token").read_bytes())
+        site.configure(broker_transport_options={"tls_ca": cluster.options["tls_ca"], "token_file": str(token_file)})
+        worker = at_the_gate(site, ["autoretry"])
+        token_file.write_text("")
+        # The file is read for each new connection.
+        cluster.kill(0)
+        cluster.start(0)
+        gate.touch()
+        assert wait_for("the retry", lambda: worker.said("finished")) == ["autoretry"]
+        assert logged(worker, "last good token")

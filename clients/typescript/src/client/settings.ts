@@ -1,4 +1,4 @@
-import { readFileSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import { resolve } from "node:path";
 import { isMainThread } from "node:worker_threads";
 import { type Duration, millis } from "../time.js";
@@ -54,6 +54,12 @@ export function settingsOf(options: ClientOptions): Settings {
   // TLS was meant, so nothing must be sent without it.
   if (!settings.tlsCa && (settings.tlsName || settings.tlsCert)) throw new TypeError("tlsName and tlsCert need tlsCa");
   if (!settings.tlsCert !== !settings.tlsKey) throw new TypeError("tlsCert and tlsKey need each other");
+  try {
+    // The first connection can come much later. A pipe is left alone, because reading it can block.
+    if (settings.tokenFile && statSync(settings.tokenFile).isFile()) authorization(settings);
+  } catch {
+    // The first call reports it.
+  }
   return settings;
 }
 
@@ -78,12 +84,30 @@ export function isEndpoint(text: string): boolean {
   return /^(\[[\w:.]+\]|[\w.-]+):[1-9]\d*$/.test(text) && URL.canParse(`http://${text}`);
 }
 
+/** By file. One that is rewritten in place is unusable for a moment. */
+const lastGood = new Map<string, { header: string; hasWarned?: true }>();
+
 export function authorization({ token, tokenFile }: Settings): string | undefined {
-  if (!token && !tokenFile) return undefined;
-  const text = (tokenFile ? readFileSync(tokenFile, "utf8") : token).trim();
+  if (!tokenFile) return token ? bearer(token, "token") : undefined;
+  try {
+    const header = bearer(readFileSync(tokenFile, "utf8"), tokenFile);
+    lastGood.set(tokenFile, { header });
+    return header;
+  } catch (error) {
+    const last = lastGood.get(tokenFile);
+    if (!last) throw error;
+    const message = `cannot use the token file, so the last good token stays in use: ${(error as Error).message}`;
+    if (!last.hasWarned) process.emitWarning(message, { code: "FTQUEUE_TOKEN_FILE" });
+    last.hasWarned = true;
+    return last.header;
+  }
+}
+
+function bearer(text: string, source: string): string {
+  const token = text.trim();
   // A wrong path must not send another secret, such as the cluster key.
-  if (!/^ftq_[!-~]+$/.test(text)) throw new TypeError(`${tokenFile || "token"}: expected one token, which begins with ftq_`);
-  return `Bearer ${text}`;
+  if (!/^ftq_[!-~]+$/.test(token)) throw new TypeError(`${source}: expected one token, which begins with ftq_`);
+  return `Bearer ${token}`;
 }
 
 export function pem(file: string): string | undefined {

@@ -1,5 +1,6 @@
 """A client's endpoints, timeouts and credentials."""
 
+import contextlib
 import functools
 import ipaddress
 import logging
@@ -17,6 +18,8 @@ File = str | os.PathLike[str]
 Endpoints = str | Iterable[str] | None
 _LOCAL_CLUSTER = "127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003"
 _ENDPOINT = re.compile(r"(\[[\w:.%]+\]|[\w.-]+):(\d{1,5})", re.ASCII)
+# By file: its last good header, and whether a warning has followed. Celery and workers make new clients as they run.
+_last_good: dict[str, tuple[str, bool]] = {}
 
 
 class ClientOptions(TypedDict, total=False):
@@ -73,6 +76,10 @@ class Settings:
             token_file=_path(token_file),
         )
         settings._check()
+        # The first connection can come much later. A pipe is left alone, because reading it can block.
+        if settings.token_file and os.path.isfile(settings.token_file):
+            with contextlib.suppress(OSError, ValueError):
+                bearer_in(settings.token_file)
         return settings
 
     @property
@@ -116,6 +123,23 @@ def bearer(token: str, source: str) -> str:
     if not re.fullmatch(r"ftq_[!-~]+", token := token.strip()):
         raise ValueError(f"{source}: expected one token, which begins with ftq_")
     return f"Bearer {token}"
+
+
+def bearer_in(file: str) -> str:
+    """The same for a file. One that is rewritten in place is unusable for a moment, so its last good token stays."""
+    try:
+        with open(file, encoding="utf-8-sig") as opened:
+            header = bearer(opened.read(), file)
+    except (OSError, ValueError) as error:
+        if file not in _last_good:
+            raise
+        header, has_warned = _last_good[file]
+        if not has_warned:
+            _last_good[file] = header, True
+            log.warning("cannot use the token file, so the last good token stays in use: %s", str(error))
+    else:
+        _last_good[file] = header, False
+    return header
 
 
 def is_endpoint(text: str) -> bool:

@@ -1,5 +1,6 @@
 """The transport for kombu. It takes exchanges and bindings from kombu's virtual transport, and moves messages itself."""
 
+import contextlib
 import functools
 import importlib.util
 import itertools
@@ -455,9 +456,15 @@ class Transport(virtual.Transport):
         self.declared: dict[str, Declaration] = {}
         self.event_exchanges: set[str] = set()
         _celery.allow_mingle_and_gossip(self.driver_type)
+        # A worker forks its pool before it connects. This reads the token file, so the pool inherits a good token.
+        with contextlib.suppress(TypeError, ValueError):
+            self._read_options()
 
     @functools.cached_property
     def options(self) -> Options:
+        return self._read_options()
+
+    def _read_options(self) -> Options:
         # kombu splits an address at semicolons, and keeps all parts in `alt`.
         urls = self.client.alt or [self.client.hostname]
         return Options.of(urls, self.client.transport_options, bool(self.client.ssl))

@@ -3,13 +3,14 @@
 import ssl
 from pathlib import Path
 
-from ..settings import Settings, bearer
+from ..settings import Settings, bearer, bearer_in
 
 
 def authorization(settings: Settings) -> str | None:
     """The value of that header. Like the functions below, it raises `OSError` or `ValueError` for an unusable file."""
-    token = Path(settings.token_file).read_text("utf-8-sig") if settings.token_file else settings.token
-    return None if token is None else bearer(token, settings.token_file or "token")
+    if settings.token_file:
+        return bearer_in(settings.token_file)
+    return None if settings.token is None else bearer(settings.token, "token")
 
 
 def pem(file: str) -> bytes:
