@@ -6,7 +6,7 @@ import subprocess
 import time
 
 import pytest
-from celery import chain
+from celery import chain, chord, group
 from celery_site import Site
 from ftqueue.testing import Cluster
 from kombu.exceptions import OperationalError
@@ -279,3 +279,32 @@ def test_a_worker_goes_on_while_its_token_file_is_empty(binary, tmp_path, gate):
         gate.touch()
         assert wait_for("the retry", lambda: worker.said("finished")) == ["autoretry"]
         assert logged(worker, "last good token")
+
+
+@pytest.mark.parametrize(("acks_late", "outage"), [(True, "kill"), (False, "pause")])
+def test_chords_and_groups_go_on_once_after_an_outage(site, gate, acks_late, outage):
+    (results := gate.with_name("results")).mkdir()
+    site.configure(broker_transport_options={"timeout": 1}, task_acks_late=acks_late, result_backend=f"file://{results}")
+    worker = site.worker("--include", "gated", "-c6", LOG_FTQUEUE="1")
+
+    def gated(name):
+        return site.app.signature("gated", [name])
+
+    def note(name):
+        return site.app.signature("note", [name], immutable=True)
+
+    # With this backend, a task polls for the end of a chord's header. It sends itself again each second.
+    ends = [
+        chord([gated("a"), gated("b")], note("joined")).delay(),
+        chain(gated("c"), group(note("left"), note("right"))).delay(),
+        chain(gated("d"), chord([note("up"), note("down")], note("last"))).delay(),
+    ]
+    wait_for("the starts", lambda: len(worker.said("started")) == 4)
+    getattr(site.replicas, outage)(0)
+    gate.touch()
+    wait_for("the sends", lambda: len(waits(worker)) >= 2)
+    (site.replicas.start if outage == "kill" else site.replicas.resume)(0)
+    wait_for("the ends", lambda: all(end.ready() for end in ends))
+    site.wait_until()
+    assert all(end.successful() for end in ends)
+    assert sorted(worker.said("finished")) == ["down", "joined", "last", "left", "right", "up"]
