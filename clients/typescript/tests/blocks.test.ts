@@ -19,7 +19,7 @@ async function prepare(handlers: Record<string, string>, options: object, afterw
   for (const name of Object.keys(handlers)) await app.task(name).send({});
   const cwd = scratch();
   const program = `
-    const { App } = await import(${JSON.stringify(new URL("../dist/index.js", import.meta.url))});
+    const { App, Reject, Retry } = await import(${JSON.stringify(new URL("../dist/index.js", import.meta.url))});
     const { execSync, spawn } = await import("node:child_process");
     const { once } = await import("node:events");
     const { appendFileSync, existsSync } = await import("node:fs");
@@ -311,6 +311,16 @@ describe("a worker", { concurrency: true }, () => {
   for (const [name, job] of Object.entries({
     async: `() => once(spawn("sh", ["-c", "touch begun; exec sleep 100"]), "exit").then(() => Promise.reject(new Error("no")))`,
     sync: `() => void execSync("touch begun; exec sleep 100")`,
+    "rejected async": `async () => {
+      await sleep(1);
+      await once(spawn("sh", ["-c", "touch begun; exec sleep 100"]), "exit");
+      await sleep(100);
+      throw new Reject("no");
+    }`,
+    "rejected sync": `() => { try { execSync("touch begun; exec sleep 100"); } catch { throw new Reject("no"); } }`,
+    "late rejected sync": `async () => {
+      try { execSync("touch begun; exec sleep 100"); } catch (cause) { await sleep(100); throw new Reject("no", { cause }); }
+    }`,
   })) {
     test(`does not count an attempt whose ${name} subprocess gets the Ctrl-C too`, async () => {
       const { app, queue, cwd, jobs } = await prepare({ job }, {});
@@ -320,6 +330,21 @@ describe("a worker", { concurrency: true }, () => {
       process.kill(-Number(worker.pid), "SIGINT");
       assert.deepEqual(await once(worker, "exit"), [0, null]);
       assert.deepEqual(await jobs(), { job: "READY 0" });
+    });
+  }
+
+  for (const signal of ["SIGINT", "SIGTERM"]) {
+    test(`counts a Reject or a Retry after ${signal}, unless that job has started a subprocess`, async () => {
+      const late = (error: string) => `async () => { await once(process, "${signal}"); await sleep(100); throw ${error}; }`;
+      const retry = `new Retry("busy", { delay: "1h" })`;
+      const parent = `async () => { await once(spawn("sh", ["-c", "touch begun; exec sleep 100"]), "exit"); await sleep(100); throw ${retry}; }`;
+      const { app, queue, cwd, jobs } = await prepare({ rejects: late(`new Reject("no")`), retries: late(retry), parent }, {});
+      await app.client.call("SetQueue", { queue, maxAttempts: 2 });
+      const worker = owned(spawn(process.execPath, ["worker.mjs"], { cwd, stdio: "ignore", detached: true }));
+      await until("the subprocess runs", () => existsSync(join(cwd, "begun")));
+      process.kill(-Number(worker.pid), signal);
+      assert.deepEqual(await once(worker, "exit"), [0, null]);
+      assert.deepEqual(await jobs(), { rejects: "DEAD 1", retries: "DELAYED 1", parent: "DELAYED 0" });
     });
   }
 

@@ -3,7 +3,7 @@ import type { Client } from "../client/client.js";
 import { CallError } from "../client/errors.js";
 import type { ReceiveRequest, ReceiveResponse } from "../generated/api.js";
 import type { Limit } from "./attempt.js";
-import { abortTime, claim, followPromises, GONE, HUNG, LIMIT, type Mark, now, runAs, STATE } from "./marks.js";
+import { abortTime, claim, followPromises, GONE, HUNG, LIMIT, type Mark, now, runAs, STATE, withSubprocess } from "./marks.js";
 import { THREAD_CODE } from "./thread-code.js";
 import { inspector, type Watch } from "./watchdog.js";
 
@@ -113,6 +113,12 @@ export class Keeper {
   claim(lease: bigint): boolean {
     const mark = this.#marks.get(lease);
     return !mark || claim(mark);
+  }
+
+  /** Those of execSync are not known. */
+  hasStartedSubprocess(lease: bigint): boolean {
+    const mark = this.#marks.get(lease);
+    return mark !== undefined && withSubprocess.has(mark);
   }
 
   mark(lease: bigint, state: number): void {

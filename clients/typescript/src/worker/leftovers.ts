@@ -3,6 +3,7 @@
 import type { ChildProcess } from "node:child_process";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import type { Logger } from "../tasks/registry.js";
+import { noteSubprocess } from "./marks.js";
 
 const CHANNEL = "child_process";
 // How long the application has to close its own helpers, and then how long those have after SIGTERM.
@@ -34,6 +35,7 @@ export class Leftovers {
   readonly #note = (message: unknown) => {
     const child = (message as { process: ChildProcess }).process;
     this.#children.add(child);
+    noteSubprocess();
     // After its `exit`, its descendants can still keep its pipes open.
     child.once("close", () => this.#children.delete(child));
   };

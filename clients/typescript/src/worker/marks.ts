@@ -64,6 +64,13 @@ export function isInJob(): boolean {
   return active?.[STATE] === RUNNING || active?.[STATE] === ONCE;
 }
 
+/** The jobs that have started a subprocess, as far as `runAs` can tell. */
+export const withSubprocess = new WeakSet<Mark>();
+
+export function noteSubprocess(): void {
+  if (active) withSubprocess.add(active);
+}
+
 /** Sets `ACTIVE` while the function runs, and whenever it goes on after an `await`. */
 export function runAs<T>(mark: Mark | undefined, run: () => T): T {
   const outer = active;

@@ -48,7 +48,13 @@ export function judge(attempt: Attempt, thrown: unknown, logger: Logger): Releas
   }
   if (stop === "forced" && !attempt.isSingle) {
     log("warn", `does not count: ${error}`);
-    return { error, untried: true };
+    // An excused Retry keeps its delay.
+    const { cause } = thrown as Stop;
+    return {
+      error,
+      untried: true,
+      delay: cause instanceof Retry ? cause.delay && Math.min(cause.delay, LONGEST_DELAY) : undefined,
+    };
   }
 
   // The cluster applies the queue's limit, which an operator may have raised meanwhile.

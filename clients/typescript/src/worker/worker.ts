@@ -452,8 +452,12 @@ export class Worker {
 
   /** Turns a failure that the shutdown's signal can have caused into a stop, which costs no attempt. */
   async #excused(attempt: Attempt, error: unknown): Promise<unknown> {
-    const isFailure = isFault(error) || error instanceof Reject || error instanceof Retry;
-    if (!this.#keeper || !isFailure || !attempt.hasBegun || attempt.isSingle) return error;
+    const isChosen = error instanceof Reject || error instanceof Retry;
+    if (!this.#keeper || !(isChosen || isFault(error)) || !attempt.hasBegun || attempt.isSingle) return error;
+    // A job can turn the end of its subprocess into a Reject or a Retry. The error of execSync names the signal.
+    const hasSubprocess =
+      this.#keeper.hasStartedSubprocess(attempt.item.lease) || causes(error).some((it) => Object(it).signal === "SIGINT");
+    if (isChosen && !hasSubprocess && this.#isDraining) return error;
     // After execSync the signal still waits. The event loop reads it between two turns.
     await nextTurn();
     await nextTurn();
