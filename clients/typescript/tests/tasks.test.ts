@@ -159,6 +159,13 @@ onBoth("mistakes in a flow make the job dead, and leave the process alive", asyn
   }
 });
 
+onBoth("a delay as the message of a Retry gets a warning", async (app, run, log) => {
+  const task = app.task("task", ({ why }: { why: string }) => Promise.reject(new Retry(why)), { maxAttempts: 1 });
+  for (const why of ["5m", "120", "busy for 5m"]) await task.send({ why });
+  await run();
+  assert.deepEqual(log.join().match(/(?<=gave Retry ')[^']*/g), ["5m", "120"]);
+});
+
 onBoth("a delay of zero means now, and a negative one 1 s", async (app, run) => {
   assert.deepEqual([new Snooze(-5000).delay, new Retry("busy", { delay: -1 }).delay], [1000, 1000]);
   const endings = [new Snooze(0), new Retry("busy", { delay: 0 })];
