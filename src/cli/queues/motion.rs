@@ -169,6 +169,17 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_few_failures_in_a_quiet_queue_give_no_note() {
+        let fails = |in_a_minute: f64| {
+            keeps_failing(&QueueStatus {
+                failed_per_second: in_a_minute / 60.0,
+                ..Default::default()
+            })
+        };
+        assert_eq!([0.0, 1.0, 2.0, 4.0].map(fails), [false, false, false, true]);
+    }
+
+    #[test]
     fn ages_and_rates_are_short_and_a_slow_queue_is_not_shown_as_still() {
         assert_eq!(
             [999, 119_999, 120_000, 7_200_000, 1 << 40].map(age),
