@@ -25,9 +25,11 @@ use crate::core::jobs::cron::{NEVER, Timetable, is_interval, zone_warning};
 use crate::model::text::{shown, shown_apart};
 
 /// How many queues are asked about at a time. Each call waits for the disks.
-pub(super) const AT_ONCE: usize = 16;
+pub(in crate::cli) const AT_ONCE: usize = 16;
 /// A firing is stored within a second or so. The rest allows for this machine's clock.
 const OVERDUE: Duration = Duration::from_secs(5);
+/// The header with which Python and Go mark the job of a declared schedule.
+const DECLARED: &str = "declared-in-code";
 
 /// The arguments of `schedule`.
 #[derive(Args, Debug)]
@@ -277,12 +279,14 @@ async fn fire(NamedSchedule { of, name }: &NamedSchedule) -> io::Result<Exit> {
 async fn delete(NamedSchedule { of, name }: &NamedSchedule) -> io::Result<Exit> {
     let caller = of.caller();
     // A misspelt name must not look deleted. The caller may lack the right to list.
-    let existed = match all(&caller.client, &of.queue).await {
-        Ok(schedules) => Some(schedules.iter().any(|schedule| schedule.name == *name)),
-        Err(error) if error.reason() == "QUEUE_NOT_FOUND" => Some(false),
+    let listed = match all(&caller.client, &of.queue).await {
+        Ok(schedules) => Some(schedules),
+        Err(error) if error.reason() == "QUEUE_NOT_FOUND" => Some(Vec::new()),
         Err(error) if error.reason() == "RIGHT_MISSING" => None,
         Err(error) => return caller.failed("schedule delete", &error),
     };
+    let schedule = listed.iter().flatten().find(|schedule| schedule.name == *name);
+    let existed = listed.is_some().then_some(schedule.is_some());
     if let Err(error) = caller.client.delete_schedule(&of.queue, name).await {
         return caller.failed("schedule delete", &error);
     }
@@ -291,11 +295,31 @@ async fn delete(NamedSchedule { of, name }: &NamedSchedule) -> io::Result<Exit> 
         Some(false) => format!("{queue} has no schedule {shown_name}"),
         _ => format!("deleted the schedule {shown_name} of {queue}"),
     };
-    caller.done(&text, &json!({ "queue": of.queue, "deleted": name, "existed": existed }))
+    let record = json!({ "queue": of.queue, "deleted": name, "existed": existed });
+    let exit = caller.done(&text, &record)?;
+    if let Some(warning) = schedule.and_then(warning_of_return) {
+        caller.hint(&warning);
+    }
+    Ok(exit)
+}
+
+/// None if no app can have declared it. TypeScript marks no schedule, so that of any task can be declared.
+fn warning_of_return(schedule: &Schedule) -> Option<String> {
+    let returns = if schedule.headers.contains_key(DECLARED) {
+        "an app declares it in its code, so it returns when a worker of that app starts"
+    } else if schedule.headers.contains_key("task") {
+        "if an app declares it in its code, it returns when a worker of that app starts"
+    } else {
+        return None;
+    };
+    Some(format!(
+        "{returns}\n  to stop it, remove it from the code and deploy. Until then, `ftqueue pause {}` holds back all jobs of the queue",
+        quoted_visibly(&schedule.queue)
+    ))
 }
 
 /// The schedules of a queue. A cluster has 10,000 at most.
-pub(super) async fn all(client: &Client, queue: &str) -> Result<Vec<Schedule>, CallError> {
+pub(in crate::cli) async fn all(client: &Client, queue: &str) -> Result<Vec<Schedule>, CallError> {
     let (mut schedules, mut next) = (Vec::new(), None);
     loop {
         let page = client.list_schedules(queue, 1_000, next.as_deref()).await?.answer;
@@ -371,8 +395,12 @@ fn tell_of_skips(schedule: &Schedule, local: impl Fn(Option<SystemTime>) -> Stri
     }
 }
 
+pub(in crate::cli) fn is_overdue(schedule: &Schedule) -> bool {
+    schedule.next_time.and_then(|it| it.elapsed().ok()).is_some_and(|late| late > OVERDUE)
+}
+
 fn tell_if_overdue(schedule: &Schedule) {
-    if schedule.next_time.and_then(|it| it.elapsed().ok()).is_some_and(|late| late > OVERDUE) {
+    if is_overdue(schedule) {
         tell(&format!(
             "{} of {} is overdue: `ftqueue status` shows if its queue or the cluster is full, or the clocks differ",
             shown_apart(&schedule.name),
