@@ -24,7 +24,7 @@ mod rate;
 mod retry;
 mod retry_failed;
 mod retry_flows;
-mod schedule;
+pub(super) mod schedule;
 mod schedule_body;
 mod search;
 mod send;

@@ -4,6 +4,7 @@ mod balancers;
 pub(super) mod json;
 mod queues;
 pub(super) mod resources;
+mod schedules;
 mod security;
 mod space;
 pub(super) mod table;
@@ -20,7 +21,7 @@ use super::exit::Exit;
 use super::flags::credentials::CredentialArguments;
 use super::output::screen::wrapped;
 use super::queues::keeps_failing;
-use crate::client::{Credentials, Endpoint, Failure, FailureCause, Link};
+use crate::client::{Client, ClientOptions, Credentials, Endpoint, Failure, FailureCause, Link};
 use crate::model::text::{shown, shown_json};
 use crate::net::proto::StatusResponse;
 use crate::server::monitor::diagnosis::{Answer, counted, diagnose, states_differ, told};
@@ -47,7 +48,7 @@ answer at slightly different moments.
 
 It warns from 80% of any other limit or quota too, and names the prefix or caller that holds the most. `ftqueue usage` shows all.
 
-It also names full queues, and those whose jobs wait for a pause to end, other code, a worker with their task, or space.
+It also names blocked schedules, full queues, and queues whose jobs fail or wait for a pause to end, a worker, other code, or space.
 
 --verbose adds sizes, views, log positions and suspicions. `delivered`, `committed` and `durable` are numbers of log entries, \
 each of which is a view or many operations. `sequence` is the number of the last operation that was executed.
@@ -93,9 +94,16 @@ pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
     let obstacle = asked.iter().find_map(obstacle);
     let is_proxied = asked.iter().all(|(_, it)| it.as_ref().is_err_and(Failure::is_foreign));
     let source = asked.iter().find(|(_, answer)| answer.as_ref().is_ok_and(|it| it.serving));
-    let queues = match source {
-        Some((endpoint, _)) => queues::ask(endpoint.clone(), arguments.credentials.get()).await,
-        None => Vec::new(),
+    let (queues, blocked) = match source {
+        Some((endpoint, Ok(replica))) => {
+            let options = ClientOptions::default().timeout(TIMEOUT);
+            let client =
+                Client::new([endpoint.clone()], options.credentials(arguments.credentials.get()));
+            let queues = queues::ask(&client).await;
+            let blocked = schedules::ask(&client, replica, &queues).await;
+            (queues, blocked)
+        }
+        _ => Default::default(),
     };
     let answers: Vec<Answer> =
         asked.into_iter().map(|(at, answer)| (at.to_string(), answer.map_err(why))).collect();
@@ -114,6 +122,8 @@ pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
             "paused_queues": queues::names(&queues, queues::holds_jobs_back),
             "failing_queues": queues::names(&queues, keeps_failing),
             "queues_with_dead_jobs": queues::names(&queues, queues::has_dead_jobs),
+            "queues_without_workers": queues::names(&queues, queues::lacks_workers),
+            "blocked_schedules": schedules::objects(&blocked),
             "upgrade": json::upgrade(&answers),
         });
         writeln!(out, "{}", shown_json(all.to_string()))?;
@@ -128,6 +138,7 @@ pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
         }
         paragraphs.extend(security::cannot_start(&answers));
         paragraphs.extend(queues::paragraphs(&queues));
+        paragraphs.extend(schedules::paragraphs(&blocked));
         paragraphs.iter().try_for_each(|it| writeln!(out, "{}\n", wrapped(it)))?;
         let table = if arguments.verbose { table::wide(&answers) } else { table::narrow(&answers) };
         let table = table.trim_fmt();

@@ -2,20 +2,20 @@
 
 use serde_json::{Value, json};
 
-use super::TIMEOUT;
 use crate::cli::output::paste::quoted_visibly;
 use crate::cli::queues::keeps_failing;
-use crate::client::{Client, ClientOptions, Credentials, Endpoint};
+use crate::client::Client;
 use crate::model::text::shown_apart;
 use crate::net::proto::{ListQueueStatusesRequest, QueueStatus, Stall};
 
 /// How many pages of queues are looked at, of 1,000 each.
 const PAGES: usize = 10;
+/// A deploy, an autoscaler or a worker that cron starts can take some minutes. The alert `FTQueueItemsWait` waits as long.
+const UNSERVED_MS: u64 = 600_000;
 
 /// By the queues' names. What this replica does not tell in time is left out.
-pub(super) async fn ask(endpoint: Endpoint, credentials: Credentials) -> Vec<QueueStatus> {
-    let options = ClientOptions::default().timeout(TIMEOUT).credentials(credentials);
-    let (client, mut queues) = (Client::new(vec![endpoint], options), Vec::new());
+pub(super) async fn ask(client: &Client) -> Vec<QueueStatus> {
+    let mut queues = Vec::new();
     let mut request = ListQueueStatusesRequest { page_size: 1_000, ..Default::default() };
     for _ in 0..PAGES {
         let Ok(page) = client.read(request.clone()).await else { break };
@@ -34,6 +34,13 @@ pub(super) const fn is_full(queue: &QueueStatus) -> bool {
 
 pub(super) const fn holds_jobs_back(queue: &QueueStatus) -> bool {
     queue.paused && queue.ready > 0
+}
+
+/// Paused queues and dead-letter queues have other hindrances. A backlog can be old though its workers have only just stopped.
+pub(super) fn lacks_workers(queue: &QueueStatus) -> bool {
+    queue.hindrance == "no_worker"
+        && queue.oldest_ms.is_some_and(|age| age >= UNSERVED_MS)
+        && queue.asked_ms.is_none_or(|ago| ago >= UNSERVED_MS)
 }
 
 pub(super) const fn has_dead_jobs(queue: &QueueStatus) -> bool {
@@ -70,6 +77,14 @@ pub(super) fn paragraphs(queues: &[QueueStatus]) -> Vec<String> {
              `ftqueue resume {name} --restored` ends it. `ftqueue resume {name}` ends any other.",
             first_of(first, others.len()),
             name = quoted_visibly(first)
+        ));
+    }
+    if let [first, others @ ..] = &names(queues, lacks_workers)[..] {
+        paragraphs.push(format!(
+            "Jobs of {} have waited for {} minutes or more, and no worker asks for them. Start a worker. \
+             If `ftqueue workers` shows one, its other queues take all its slots.",
+            first_of(first, others.len()),
+            UNSERVED_MS / 60_000
         ));
     }
     if let [first, others @ ..] = &names(queues, keeps_failing)[..] {

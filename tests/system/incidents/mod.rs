@@ -14,6 +14,7 @@ mod moves;
 mod names;
 mod prefixes;
 mod purges;
+mod schedules;
 mod search;
 mod stories;
 mod task_figures;
