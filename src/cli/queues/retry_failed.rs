@@ -31,7 +31,7 @@ pub(super) async fn run(
     is_dry: bool,
 ) -> io::Result<Exit> {
     // This changes nothing, so a signal may end the process.
-    let found = match find(&mut bulk, &failed(filter), ids).await {
+    let mut found = match find(&mut bulk, &failed(filter), ids).await {
         Ok(found) => found,
         Err(error) => return bulk.failed(0, &error).await,
     };
@@ -58,10 +58,13 @@ pub(super) async fn run(
         // The descendants come first, or their parents would die of them again.
         let (dead, mut so_far) = (failed(Filter::default().state(ItemState::Dead)), 0);
         let note = |counts: FlowChange| so_far = counts.descendants;
-        let below = match caller.client.retry_descendants(queue, &found.parents, &dead, note).await {
+        let below = caller.client.retry_descendants(queue, &found.parents, &dead, note).await;
+        let (below, doomed) = match below {
             Ok(below) => below,
             Err(error) => return bulk.failed(so_far, &error).await,
         };
+        found.jobs.leave_out(&doomed);
+        let count = count - doomed.ids().len() as u64;
         let (retried, error) = bulk.apply(&found.jobs, count).await;
         if let Some(error) = error {
             return bulk.failed(retried + below.descendants, &error).await;

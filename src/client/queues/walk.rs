@@ -57,20 +57,23 @@ impl Client {
         progress: impl FnMut(FlowChange),
     ) -> Result<FlowChange, CallError> {
         let (named, dead) = (ids.iter().copied().collect(), Filter::default().state(Dead));
-        let mut counts = self.retry_descendants(queue, &named, &dead, progress).await?;
+        // No replica of 0.5.0 skips a job for its key, so no parent is left out.
+        let (mut counts, _) = self.retry_descendants(queue, &named, &dead, progress).await?;
         counts.jobs = self.change_jobs(queue, Change::Retry, &named, drop).await?;
         Ok(counts)
     }
 
     /// Retries the descendants of jobs that match `dead`, the deepest first. Other dead ones count as unreached.
+    /// Also gives those of `jobs` that would only die again, because a descendant stays dead for its key.
     pub(crate) async fn retry_descendants(
         &self,
         queue: &str,
         jobs: &Selection,
         dead: &Filter,
         mut progress: impl FnMut(FlowChange),
-    ) -> Result<FlowChange, CallError> {
-        let mut counts = FlowChange::default();
+    ) -> Result<(FlowChange, Selection), CallError> {
+        let (mut counts, mut doomed) = (FlowChange::default(), Level::new());
+        let skipped_before = self.skipped_retries();
         let (mut levels, mut parents) = (Vec::new(), Level::from_iter(jobs_in(queue, jobs)));
         while !parents.is_empty() {
             let below = self.parents_below(&parents).await?;
@@ -78,13 +81,26 @@ impl Client {
         }
         for parents in levels.iter().rev() {
             let sum = self.sum_of(parents).await?;
-            let found = self.children_of(parents, dead).await?;
+            let mut found = self.children_of(parents, dead).await?;
             let seen: u64 = found.iter().map(|(_, jobs)| jobs.ids().len() as u64).sum();
             counts.unreached += sum.dead.saturating_sub(seen);
             counts.gone += sum.removed + sum.skipped;
+            for (queue, jobs) in &mut found {
+                jobs.leave_out(
+                    &doomed.iter().filter(|it| it.queue == *queue).map(|it| it.id).collect(),
+                );
+            }
             self.change_found(Change::Retry, &found, &mut counts, &mut progress).await?;
+            doomed.clear();
+            if self.skipped_retries() > skipped_before {
+                for parent in parents {
+                    if self.sum_of([parent]).await?.dead > 0 {
+                        doomed.insert(parent.clone());
+                    }
+                }
+            }
         }
-        Ok(counts)
+        Ok((counts, doomed.iter().map(|it| it.id).collect()))
     }
 
     /// The queues that hold children of any job, as far as the caller has a permission on them.
@@ -174,7 +190,10 @@ impl Client {
     }
 
     /// The children of all these jobs that are not done.
-    async fn sum_of(&self, parents: &Level) -> Result<Children, CallError> {
+    async fn sum_of(
+        &self,
+        parents: impl IntoIterator<Item = &JobId>,
+    ) -> Result<Children, CallError> {
         let mut sum = Children::default();
         for JobId { queue, id } in parents {
             let children = match self.get_job(queue, *id).await {

@@ -139,6 +139,33 @@ async fn no_retry_touches_a_flow_whose_key_is_kept() {
 }
 
 #[tokio::test]
+async fn a_child_that_stays_dead_for_its_key_keeps_its_parents_dead() {
+    for retry in ["retry q --failed", "retry q 1 --with-children"] {
+        let (cluster, client) = start().await;
+        let kill = async |lease| {
+            client.release(&[lease], Release::failed("a child").dead()).await.unwrap()
+        };
+        let dead = || {
+            ["q", "parts", "leaves"].map(|queue| bodies(&cluster, &format!("{queue} --state dead")))
+        };
+        quietly(&cluster, &["set leaves --create --keep-keys 1d", "send q root"]);
+        let root = branch(&client, "q", "parts", &["middle"], false).await;
+        let leaves = [NewJob::new("keyed").key("7"), NewJob::new("plain")];
+        let middle = take(&client, "parts", "w", 1).await[0].lease;
+        client.save(Save::new(middle, 1).children("leaves", leaves)).await.unwrap();
+        bury(&client, "leaves", 2, "no").await;
+        kill(middle).await;
+        kill(root).await;
+        quietly(&cluster, &["send leaves again --key 7"]);
+
+        tells(&cluster, retry, 0, &["left out 1 job whose key", "its parents stay dead"]);
+        assert_eq!(dead(), [json!(["root"]), json!(["middle"]), json!(["keyed"])], "{retry}");
+        quietly(&cluster, &["cancel leaves 3", retry]);
+        assert_eq!(dead(), [json!([]), json!([]), json!(["again"])], "{retry}");
+    }
+}
+
+#[tokio::test]
 async fn no_retry_runs_a_dead_handler_beside_the_retry_of_its_job_or_after_it() {
     let (cluster, client) = start().await;
     quietly(&cluster, &["set letters --create"]);

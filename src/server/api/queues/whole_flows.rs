@@ -34,9 +34,12 @@ enum Pass {
     Retry,
     /// Removes all, children first.
     Remove,
+    /// The rest of a retry, once a job stays dead for its key. Parents stay too, or they would only fire their handlers again.
+    Leaves,
 }
 
-const PASSES: [Pass; 5] = [Pass::Cancel, Pass::Recheck, Pass::Found, Pass::Retry, Pass::Remove];
+const PASSES: [Pass; 6] =
+    [Pass::Cancel, Pass::Recheck, Pass::Found, Pass::Retry, Pass::Remove, Pass::Leaves];
 
 /// How far the change of a flow is. A forged one reaches only queues that its caller can manage.
 #[derive(Clone, Copy)]
@@ -182,25 +185,28 @@ impl Changer<'_> {
         Cursor { pass, walk, before_lease }: Cursor,
     ) -> Result<Option<Cursor>, Status> {
         let (action, wanted): (_, fn(State) -> bool) = match pass {
-            Pass::Retry => (ItemAction::Retry, |state| state == State::Dead),
+            Pass::Retry | Pass::Leaves => (ItemAction::Retry, |state| state == State::Dead),
             Pass::Remove => (ItemAction::Remove, |_| true),
             _ => (ItemAction::CancelQuietly, |state| state != State::Dead),
         };
         let (viewer, goes_up) = (self.call.viewer(), action != ItemAction::CancelQuietly);
-        let is_restart = self.action == Action::Restart;
+        let (is_retry, is_restart) = (action == ItemAction::Retry, self.action == Action::Restart);
         let read = move |it: &Queues| {
             // A page can be repeated after the restart. It must not remove the children of the new run.
             (!is_restart || it.is_dead_before(walk.root, before_lease)).then(|| {
-                let slice =
+                let mut slice =
                     it.walk(walk, (wanted, goes_up), &|queue| viewer.has(Right::Manage, queue));
+                let spares = is_retry && it.spare_parents(&mut slice, pass == Pass::Leaves);
                 // The new run has other children, which would neither wait for these handlers nor outdate them.
                 (
                     (pass == Pass::Remove).then(|| it.unfinished_handler_among(&slice)).flatten(),
+                    if spares { Pass::Leaves } else { pass },
                     slice,
                 )
             })
         };
-        let Some((handler, Slice { mut jobs, unreached, removed, next })) = self.read(read).await?
+        let Some((handler, pass, Slice { mut jobs, unreached, removed, next })) =
+            self.read(read).await?
         else {
             return Ok(None);
         };
@@ -210,9 +216,9 @@ impl Changer<'_> {
         if pass == Pass::Cancel && !is_restart || goes_up {
             self.counts.unreached += unreached;
         }
-        self.counts.gone += if pass == Pass::Retry { removed } else { 0 };
+        self.counts.gone += if is_retry { removed } else { 0 };
         // The parents of such a job would only die again, and fire their failure handlers again.
-        if pass == Pass::Retry && unreached > 0 {
+        if is_retry && unreached > 0 {
             return Ok(None);
         }
 
@@ -221,7 +227,7 @@ impl Changer<'_> {
         });
         for run in jobs.chunk_by(|one, next| one.1 == next.1) {
             let ids = run.iter().map(|(.., id)| *id).collect();
-            let before_lease = if pass == Pass::Retry { before_lease } else { 0 };
+            let before_lease = if is_retry { before_lease } else { 0 };
             match self.change(&run[0].1, action, ids, before_lease).await {
                 Ok(changed) if goes_up || !is_restart => self.counts.descendants += changed,
                 // A queue that was deleted meanwhile took its jobs along.
@@ -239,7 +245,7 @@ impl Changer<'_> {
             (None, Pass::Recheck) if self.by.key().is_some() => {
                 self.begin(Some(walk.root.id)).await
             }
-            (None, Pass::Recheck) => Ok(None),
+            (None, Pass::Recheck | Pass::Leaves) => Ok(None),
             (None, Pass::Retry) => {
                 self.counts.jobs +=
                     self.change_root(ItemAction::Retry, walk.root.id, before_lease).await?;

@@ -152,8 +152,9 @@ def remove_items(
 
 def why_skipped(queue: str, count: int) -> str:
     return (
-        f"{count} job(s) of queue {queue!r} stay dead, because other jobs have used their keys since. To retry one "
-        "anyway, free its key with `ftqueue key QUEUE KEY --free`, and let other jobs with that key end or purge them"
+        f"{count} job(s) of queue {queue!r} or of their flows stay dead, because other jobs have used their keys "
+        "since. So do their parents. To retry one anyway, free its own key with `ftqueue key QUEUE KEY --free`, and "
+        "let other jobs with that key end or purge them"
     )
 
 

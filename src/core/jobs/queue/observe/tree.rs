@@ -136,6 +136,20 @@ impl Queues {
         })
     }
 
+    /// Takes the parents out of a retry's slice, if it `must` or if one of its jobs is a duplicate. Gives whether it did.
+    /// Duplicates stay in it, so that the retry counts them.
+    pub(crate) fn spare_parents(&self, slice: &mut Slice, must: bool) -> bool {
+        let link = |name: &Name, id: u64| Some(Link { queue: self.id_of(name)?, id });
+        let is_duplicate = |job: Link| !self.dead_duplicates(job.queue, &[job.id]).is_empty();
+        let spares = must
+            || slice.jobs.iter().any(|(_, name, id)| link(name, *id).is_some_and(is_duplicate));
+        if spares {
+            let goes = |job: Link| self.children_of(job).is_none() || is_duplicate(job);
+            slice.jobs.retain(|(_, name, id)| link(name, *id).is_some_and(goes));
+        }
+        spares
+    }
+
     /// Whether a further restart would change such a job.
     pub(crate) fn is_restarting(&self, job: Link, before_lease: u64) -> bool {
         self.is_dead_before(job, before_lease)
