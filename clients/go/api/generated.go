@@ -372,6 +372,8 @@ type StatusResponse struct {
 	Comparison *Comparison `wire:"23"`
 	// How far the upgrade to its release is.
 	Upgrade *Upgrade `wire:"24"`
+	// Its --cluster-name.
+	ClusterName string `wire:"25"`
 }
 
 // A view: the replicas that take part.

@@ -7,7 +7,7 @@ from typing import Any
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 
 # How many fields each release brought. A new field that lacks `since` changes one of these.
-RELEASED_FIELDS = {"0.1.0": 62, "0.2.0": 88, "0.3.0": 208, "0.4.0": 190, "0.5.0": 175, "0.6.0": 132}
+RELEASED_FIELDS = {"0.1.0": 62, "0.2.0": 88, "0.3.0": 208, "0.4.0": 190, "0.5.0": 175, "0.6.0": 133}
 
 
 def calls(descriptors: bytes) -> list[Any]:

@@ -49,6 +49,7 @@ pub(super) fn object((endpoint, answer): &Answer) -> Value {
     });
     json!({
         "endpoint": endpoint,
+        "cluster_name": status.cluster_name,
         "replica": status.replica,
         "incarnation": status.incarnation,
         "status": status.status,

@@ -36,6 +36,7 @@ pub(crate) fn own_status(
         sequence: report.service.sequence,
         open_calls: report.service.open_calls as u64,
         durability: String::new(),
+        cluster_name: String::new(),
         peers: report.peers.iter().map(peer).collect(),
         reason: reason.to_owned(),
         security: None,

@@ -435,6 +435,7 @@ export interface StatusResponse {
   configuration?: Configuration;
   comparison?: Comparison;
   upgrade?: Upgrade;
+  clusterName?: string;
 }
 
 export interface View {

@@ -61,7 +61,8 @@ impl FtQueueAdmin for Admin {
             self.shares.report(LARGEST, None),
             &viewer(request.extensions().get()),
         );
-        Ok(Response::new(StatusResponse { durability, security, ..status }))
+        let cluster_name = self.backups.cluster_name().to_owned();
+        Ok(Response::new(StatusResponse { durability, security, cluster_name, ..status }))
     }
 
     type BackupStream = BackupStream;

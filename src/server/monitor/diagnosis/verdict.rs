@@ -6,6 +6,7 @@ use super::finding::{Finding, Severity};
 use super::list;
 use super::trouble::{Trouble, Troubles};
 use super::words::{named, sentence};
+use crate::model::text::shown_apart;
 use crate::net::proto::StatusResponse;
 
 const KIND: &str = "replicas";
@@ -17,7 +18,7 @@ fn critical(headline: impl Into<String>, advice: impl Into<String>) -> Finding {
 }
 
 pub(super) fn diagnose(answers: &[Answer]) -> Finding {
-    if let Some(conflict) = same_id(answers) {
+    if let Some(conflict) = two_clusters(answers).or_else(|| same_id(answers)) {
         return conflict;
     }
     let Some(cluster) = Cluster::of(answers) else {
@@ -39,7 +40,7 @@ pub(super) fn diagnose(answers: &[Answer]) -> Finding {
         false => stands_still(&cluster, &troubles),
     };
     let hung = may_hang(answers).filter(|_| troubles.count(Trouble::Down) > 0);
-    finding.and(hung).and(other_address(&cluster)).and((!far.is_empty()).then(|| {
+    finding.and(hung).and(other_name(answers).or_else(|| other_address(&cluster))).and((!far.is_empty()).then(|| {
         format!(
             "The other replicas hear {}, but from here there is no answer: check --endpoints and the network.",
             named(&far)
@@ -86,7 +87,33 @@ fn other_address(cluster: &Cluster<'_>) -> Option<String> {
     })
 }
 
-/// Two processes that were started as the same replica, or endpoints of two clusters.
+/// Two names among the replicas that are meant, with their endpoints. Releases before 0.6.0 tell no name.
+fn two_names(answers: &[Answer], is_meant: fn(&StatusResponse) -> bool) -> Option<String> {
+    let told = answers.iter().filter_map(|(at, answer)| Some((at, answer.as_ref().ok()?)));
+    let mut named = told.filter(|(_, it)| is_meant(it) && !it.cluster_name.is_empty());
+    let (here, one) = named.next()?;
+    let (there, other) = named.find(|(_, it)| it.cluster_name != one.cluster_name)?;
+    let [first, second] = [one, other].map(|it| shown_apart(&it.cluster_name));
+    Some(format!("{first} at {here}, and {second} at {there}"))
+}
+
+/// A replica that does not serve takes no jobs, and can merely have a wrong name.
+fn two_clusters(answers: &[Answer]) -> Option<Finding> {
+    Some(critical(
+        format!("Two clusters answer: {}", two_names(answers, |it| it.serving)?),
+        "A job is stored only in the cluster that takes its call. Give all senders and workers the endpoints of one cluster. \
+         If the other is left over from before a restore, export the jobs that it has got since, and stop it.",
+    ))
+}
+
+fn other_name(answers: &[Answer]) -> Option<String> {
+    let names = two_names(answers, |_| true)?;
+    Some(format!(
+        "The names of the cluster differ: {names}. Correct --endpoints or --cluster-name."
+    ))
+}
+
+/// Two processes that were started as the same replica, or endpoints of two clusters with one name.
 fn same_id(answers: &[Answer]) -> Option<Finding> {
     let voters = list::voters(answers);
     let told = answers.iter().filter_map(|(at, answer)| Some((at, answer.as_ref().ok()?)));

@@ -87,7 +87,12 @@ impl Backups {
         Self { permits: Arc::new(Semaphore::new(1)), source: Arc::new(source) }
     }
 
-    /// The same with a timeout of zero for the log to record what is delivered.
+    /// The name that its backups bear.
+    pub(crate) fn cluster_name(&self) -> &str {
+        &self.source.owner.cluster
+    }
+
+    /// As [`Self::new`], with a timeout of zero for the log to record what is delivered.
     #[cfg(test)]
     pub(crate) fn impatient(path: &Path, cluster: String, replica: ReplicaId) -> Self {
         let mut backups = Self::new(path, cluster, replica);

@@ -140,7 +140,7 @@ class StatusRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class StatusResponse(_message.Message):
-    __slots__ = ("replica", "incarnation", "status", "status_ms", "view", "promised", "serving", "why_not", "serving_ms", "delivered", "committed", "durable", "ordered", "sequence", "open_calls", "durability", "peers", "reason", "rejects", "security", "usage", "configuration", "comparison", "upgrade")
+    __slots__ = ("replica", "incarnation", "status", "status_ms", "view", "promised", "serving", "why_not", "serving_ms", "delivered", "committed", "durable", "ordered", "sequence", "open_calls", "durability", "peers", "reason", "rejects", "security", "usage", "configuration", "comparison", "upgrade", "cluster_name")
     REPLICA_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
@@ -165,6 +165,7 @@ class StatusResponse(_message.Message):
     CONFIGURATION_FIELD_NUMBER: _ClassVar[int]
     COMPARISON_FIELD_NUMBER: _ClassVar[int]
     UPGRADE_FIELD_NUMBER: _ClassVar[int]
+    CLUSTER_NAME_FIELD_NUMBER: _ClassVar[int]
     replica: int
     incarnation: int
     status: str
@@ -189,7 +190,8 @@ class StatusResponse(_message.Message):
     configuration: Configuration
     comparison: Comparison
     upgrade: Upgrade
-    def __init__(self, replica: _Optional[int] = ..., incarnation: _Optional[int] = ..., status: _Optional[str] = ..., status_ms: _Optional[int] = ..., view: _Optional[_Union[View, _Mapping]] = ..., promised: _Optional[str] = ..., serving: _Optional[bool] = ..., why_not: _Optional[str] = ..., serving_ms: _Optional[int] = ..., delivered: _Optional[int] = ..., committed: _Optional[int] = ..., durable: _Optional[int] = ..., ordered: _Optional[int] = ..., sequence: _Optional[int] = ..., open_calls: _Optional[int] = ..., durability: _Optional[str] = ..., peers: _Optional[_Iterable[_Union[Peer, _Mapping]]] = ..., reason: _Optional[str] = ..., rejects: _Optional[str] = ..., security: _Optional[_Union[Security, _Mapping]] = ..., usage: _Optional[_Union[Usage, _Mapping]] = ..., configuration: _Optional[_Union[Configuration, _Mapping]] = ..., comparison: _Optional[_Union[Comparison, _Mapping]] = ..., upgrade: _Optional[_Union[Upgrade, _Mapping]] = ...) -> None: ...
+    cluster_name: str
+    def __init__(self, replica: _Optional[int] = ..., incarnation: _Optional[int] = ..., status: _Optional[str] = ..., status_ms: _Optional[int] = ..., view: _Optional[_Union[View, _Mapping]] = ..., promised: _Optional[str] = ..., serving: _Optional[bool] = ..., why_not: _Optional[str] = ..., serving_ms: _Optional[int] = ..., delivered: _Optional[int] = ..., committed: _Optional[int] = ..., durable: _Optional[int] = ..., ordered: _Optional[int] = ..., sequence: _Optional[int] = ..., open_calls: _Optional[int] = ..., durability: _Optional[str] = ..., peers: _Optional[_Iterable[_Union[Peer, _Mapping]]] = ..., reason: _Optional[str] = ..., rejects: _Optional[str] = ..., security: _Optional[_Union[Security, _Mapping]] = ..., usage: _Optional[_Union[Usage, _Mapping]] = ..., configuration: _Optional[_Union[Configuration, _Mapping]] = ..., comparison: _Optional[_Union[Comparison, _Mapping]] = ..., upgrade: _Optional[_Union[Upgrade, _Mapping]] = ..., cluster_name: _Optional[str] = ...) -> None: ...
 
 class Upgrade(_message.Message):
     __slots__ = ("active_version", "target_version", "holds", "waiting_for")

@@ -240,6 +240,25 @@ fn a_majority_that_agrees_on_a_view_is_left_alone() {
 }
 
 #[test]
+fn replicas_that_serve_under_two_names_are_two_clusters() {
+    let named = |names: [&str; 3]| {
+        let mut answers = cluster("ok ok ok");
+        for ((_, answer), name) in answers.iter_mut().zip(names) {
+            let status = answer.as_mut().unwrap();
+            (status.cluster_name, status.serving) = (name.to_owned(), name != "alone");
+        }
+        verdict(&answers)
+    };
+    let said = named(["", "old", "new"]);
+    let headline = "Two clusters answer: old at 127.0.0.1:7002, and new at 127.0.0.1:7003.";
+    assert!(said.starts_with(headline), "{said}");
+    let said = named(["new", "new", "alone"]);
+    assert!(said.contains("differ: new at 127.0.0.1:7001, and alone at 127.0.0.1:7003"), "{said}");
+    // An older release tells no name.
+    assert!(named(["", "new", "new"]).starts_with("All 3 replicas serve"));
+}
+
+#[test]
 fn two_replicas_with_one_id_are_noticed() {
     let mut answers = cluster("ok ok ok");
     let status = answers[2].1.as_mut().unwrap();
