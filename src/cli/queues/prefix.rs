@@ -1,6 +1,6 @@
 //! `--prefix` of `pause`, `resume` and `delete`, and `resume --restored`: one call for each of many queues.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 use clap::Args;
@@ -13,8 +13,9 @@ use super::schedule::AT_ONCE;
 use super::{Caller, interruptible, jobs, named, print, queue_name, tell, workers};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
+use crate::cli::output::paste::quoted_visibly;
 use crate::client::{CallError, Client, Queue, QueueInfo, QueueUpdate};
-use crate::model::operation::work::limits::MAX_NAME;
+use crate::model::operation::work::limits::{MAX_NAME, PAUSED_BEFORE};
 use crate::model::operation::{RESULTS, is_internal, prefix_of};
 
 /// How many names a question has.
@@ -180,8 +181,12 @@ impl Action {
         if self == Self::Delete {
             client.delete_queue(&queue).await?;
         } else if self == Self::ClearPause {
-            let update = QueueUpdate::default().clear_override(PAUSED).must_exist(true);
-            client.update_queue(&queue, update).await?;
+            let update = QueueUpdate::default().must_exist(true);
+            if client.get_queue(&queue).await?.answer.annotations().contains_key(PAUSED_BEFORE) {
+                client.update_queue(&queue, update.remove_annotation(PAUSED_BEFORE)).await?;
+                return Ok(None);
+            }
+            client.update_queue(&queue, update.clear_override(PAUSED)).await?;
         } else {
             // Somebody can have deleted the queue since it was listed.
             let update = QueueUpdate::default().paused(self == Self::Pause).must_exist(true);
@@ -207,6 +212,7 @@ pub(super) async fn set_paused(caller: &Caller, prefix: &Prefix, paused: bool) -
 }
 
 /// Runs `resume --restored`: clears each override that pauses a queue. The queue then is as the backup had it.
+/// An override that the backup had only loses its mark, so a second run clears it.
 pub(super) async fn resume_restored(target: &TargetArguments) -> io::Result<Exit> {
     let (caller, name, prefix) = (target.caller(), target.name.as_deref(), &target.queue_prefix);
     let start = name.or_else(|| prefix.as_ref().map(|it| &*it.start)).unwrap_or_default();
@@ -236,12 +242,22 @@ pub(super) async fn resume_restored(target: &TargetArguments) -> io::Result<Exit
     if found.is_empty() && !start.is_empty() {
         return nothing_found(&caller, "no such queue is paused by a restore");
     }
-    let Changed { count, failure, .. } = call_each(&caller, Action::ClearPause, found).await;
+    let Changed { count, hidden, failure, .. } =
+        call_each(&caller, Action::ClearPause, found).await;
     if let Some(error) = failure {
         // Another run finds those that are left.
         return caller.failed("resume", &error);
     }
+    still_paused.retain(|it| !hidden.contains(it));
     let resumed = count.saturating_sub(still_paused.len());
+    for queue in hidden {
+        caller.hint(&format!(
+            "an override had paused {} before the restore: `ftqueue resume {} --restored` now ends that too",
+            named(&queue),
+            quoted_visibly(&queue)
+        ));
+        still_paused.push(queue);
+    }
     let lines =
         still_paused.iter().map(|it| format!("\n{} stays paused, as it was before", named(it)));
     let text = format!("resumed {}{}", queues(resumed), String::from_iter(lines));
@@ -288,11 +304,11 @@ async fn apply(
     let Some(error) = failure else {
         let key = format!("{done}_queues");
         let exit = caller.done(&text, &json!({ key: count, "jobs": held }))?;
-        if hidden == 0 {
+        if hidden.is_empty() {
             return Ok(exit);
         }
         let cure = if action == Action::Resume { ": add --restored to end it" } else { "" };
-        tell(&format!("error: an override keeps {} from being {done}{cure}", queues(hidden)));
+        tell(&format!("error: an override keeps {} from being {done}{cure}", queues(hidden.len())));
         return Ok(Exit::Refused);
     };
     let exit = caller.failed(command, &error)?;
@@ -308,8 +324,8 @@ struct Changed {
     /// How many queues have changed, and how many jobs they have.
     count: usize,
     held: u64,
-    /// In how many others an override hides the change.
-    hidden: usize,
+    /// The others, in which an override hides the change.
+    hidden: BTreeSet<String>,
     failure: Option<CallError>,
 }
 
@@ -320,15 +336,17 @@ async fn call_each(caller: &Caller, action: Action, found: Vec<Found>) -> Change
     loop {
         let free = if changed.failure.is_none() { AT_ONCE - calls.len() } else { 0 };
         for queue in found.by_ref().take(free) {
-            calls.spawn(action.call(caller.client.clone(), queue));
+            let (name, call) = (queue.0.clone(), action.call(caller.client.clone(), queue));
+            calls.spawn(async { (name, call.await) });
         }
         let Some(ended) = calls.join_next().await else { break };
-        match ended.expect("a call does not panic") {
+        let (name, ended) = ended.expect("a call does not panic");
+        match ended {
             Ok(Some(held)) => {
                 changed.count += 1;
                 changed.held += held;
             }
-            Ok(None) => changed.hidden += 1,
+            Ok(None) => changed.hidden.extend([name]),
             // It was deleted meanwhile.
             Err(error) if error.reason() == "QUEUE_NOT_FOUND" => {}
             Err(error) => changed.failure = changed.failure.or(Some(error)),

@@ -94,7 +94,10 @@ async fn nothing_runs_until_the_operator_resumes_and_earlier_pauses_stay() {
         done(&new, "resume --restored --json").object(),
         json!({ "resumed_queues": 2, "still_paused": ["held", "kept", "overridden"] })
     );
+    set_paused(&new, "overridden", false, false).await;
     assert_eq!(delivering(), ["sms", "ticks"]);
+    assert_eq!(done(&new, "resume --restored overridden").out, "resumed 1 queue\n");
+    assert!(delivers(&"overridden"));
     assert!(done(&new, "set sms").out.contains("override max-leased"));
     assert_eq!(done(&new, "resume --restored").out, "resumed 0 queues\n");
     assert_eq!(at(&new, "resume").exit, 2);

@@ -98,3 +98,6 @@ pub const FIFO_WINDOW: u32 = 300;
 
 /// How many unanswered tries a receive can name.
 pub const MAX_UNANSWERED: usize = 16;
+
+/// The annotation with which `restore --paused` marks a queue that an override had paused before.
+pub(crate) const PAUSED_BEFORE: &str = "ftqueue-paused-before-restore";
