@@ -1,6 +1,7 @@
 //! Finds a queue's dead jobs that are ready jobs: those in its dead-letter queue, and those that other queues have sent to it.
 
-use super::{Caller, named};
+use super::{Caller, named, tell};
+use crate::cli::output::paste::quoted_visibly;
 use crate::client::{CallError, Change, Filter, ItemState, QueueInfo, Selection};
 use crate::model::operation::work::limits::MAX_TOUCHED;
 use crate::net::proto::{DeadLetters, GetQueueReportRequest};
@@ -102,6 +103,29 @@ impl Places {
         }
         self.barred = barred;
         Ok(letters)
+    }
+}
+
+/// The letters that a queue has in its dead-letter queue. None if the caller cannot learn that.
+pub(super) async fn elsewhere(caller: &Caller, queue: &str) -> Vec<DeadLetters> {
+    // This also brings the replica up to date for the report.
+    let found = caller.client.describe_queue(queue).await.ok().flatten();
+    if found.is_none_or(|it| it.dead_queue().is_none()) {
+        return Vec::new();
+    }
+    let report = caller.client.read(GetQueueReportRequest { name: queue.to_owned() }).await;
+    let all = report.into_iter().flat_map(|it| it.dead_letters);
+    all.filter(|it| it.queue != queue && it.count > 0).collect()
+}
+
+/// Commands look for a queue's letters only in its present dead-letter queue.
+pub(super) fn warn_if_left(queue: &QueueInfo, before: &[DeadLetters]) {
+    for place in before.iter().filter(|it| queue.dead_queue() != Some(&it.queue)) {
+        let [place_name, source] = [&place.queue, &queue.name].map(|it| quoted_visibly(it));
+        tell(&format!(
+            "warning: {}, where `retry {source}` and `status` no longer look: to retry, run `ftqueue move {place_name} --back --source {source}`",
+            left_in(place, place.count)
+        ));
     }
 }
 

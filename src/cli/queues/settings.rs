@@ -11,7 +11,7 @@ use super::options::{format_length, header, short_text};
 use super::overrides::{self, OverrideArguments};
 use super::policy::{PolicyArguments, phrases};
 use super::prefix::{self, Target, TargetArguments};
-use super::{Caller, named, names, tell, workers};
+use super::{Caller, letters, named, names, tell, workers};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::positive_duration;
 use crate::client::{QueueInfo, QueueSettings, QueueUpdate};
@@ -135,6 +135,10 @@ pub(super) async fn set(arguments: SetArguments) -> io::Result<Exit> {
         tell("--override needs a setting, as in --max-leased 2 --override");
         return Ok(Exit::Usage);
     }
+    let letters = match changed.contains(&"dead_queue") {
+        true => letters::elsewhere(&caller, &queue.name).await,
+        false => Vec::new(),
+    };
     let set = if create {
         caller.client.update_queue(&queue.name, update).await.map(|set| set.answer)
     } else {
@@ -147,6 +151,7 @@ pub(super) async fn set(arguments: SetArguments) -> io::Result<Exit> {
             }
             let exit = caller.done(&settings_of(&queue), &QueueRecord::from(&queue))?;
             warn_if_capped(&queue, &task_attempts);
+            letters::warn_if_left(&queue, &letters);
             if !task_attempts.is_empty() || overrides.is_override && max_attempts.is_some() {
                 caller.hint(
                     "note: if a task's code has lower max attempts, its workers still stop there",

@@ -27,6 +27,16 @@ async fn failed_retries_dead_jobs_and_dead_letters_and_nothing_else() {
 }
 
 #[tokio::test]
+async fn a_new_dead_letter_queue_tells_of_the_letters_in_the_old_one() {
+    let cluster = with_all_deaths().await;
+    assert_eq!(said(&cluster, "set q --dead-queue letters").1, "");
+    let cure = "move letters --back --source q";
+    tells(&cluster, "set q --no-dead-queue", 0, &["1 dead letter stays in letters", cure]);
+    ok(&cluster, &words(cure));
+    assert_eq!(bodies(&cluster, "q --state ready"), json!(["letter"]));
+}
+
+#[tokio::test]
 async fn failed_with_ids_takes_only_those_that_have_failed() {
     let cluster = with_all_deaths().await;
     for (ids, ready) in [("4 3 2", json!(["letter"])), ("1 3", json!(["failed", "letter"]))] {
