@@ -67,7 +67,7 @@ pub(super) fn paragraphs(queues: &[QueueStatus]) -> Vec<String> {
         paragraphs.push(format!(
             "New jobs do not fit into {}, or did not in the last minute. Dead jobs count too. \
              `ftqueue set {}` shows the limits.",
-            first_of(first, others.len()),
+            first_of(first, others),
             quoted_visibly(first)
         ));
     }
@@ -75,7 +75,7 @@ pub(super) fn paragraphs(queues: &[QueueStatus]) -> Vec<String> {
         paragraphs.push(format!(
             "Jobs of {} wait for a pause to end. If it is that of `restore --paused` or `pause --override`, \
              `ftqueue resume {name} --restored` ends it. `ftqueue resume {name}` ends any other.",
-            first_of(first, others.len()),
+            first_of(first, others),
             name = quoted_visibly(first)
         ));
     }
@@ -83,7 +83,7 @@ pub(super) fn paragraphs(queues: &[QueueStatus]) -> Vec<String> {
         paragraphs.push(format!(
             "Jobs of {} have waited for {} minutes or more, and no worker asks for them. Start a worker. \
              If `ftqueue workers` shows one, its other queues take all its slots.",
-            first_of(first, others.len()),
+            first_of(first, others),
             UNSERVED_MS / 60_000
         ));
     }
@@ -91,17 +91,19 @@ pub(super) fn paragraphs(queues: &[QueueStatus]) -> Vec<String> {
         paragraphs.push(format!(
             "Many attempts have failed in {} in the last minute. `ftqueue tasks {name}` shows their errors. \
              If that goes on, `ftqueue pause {name}` keeps jobs from using up their attempts.",
-            first_of(first, others.len()),
+            first_of(first, others),
             name = quoted_visibly(first)
         ));
     }
     let dead = |queue: &QueueStatus| queue.dead.saturating_add(queue.dead_letters);
     if let Some(worst) = queues.iter().filter(|it| has_dead_jobs(it)).max_by_key(|it| dead(it)) {
+        let mut others = names(queues, has_dead_jobs);
+        others.retain(|it| *it != worst.name);
         let total = queues.iter().map(dead).fold(0, u64::saturating_add);
         paragraphs.push(format!(
             "{total} {} dead in {}. `ftqueue tasks {name}` shows why, and `ftqueue retry {name} --failed` retries failed jobs.",
             if total == 1 { "job is" } else { "jobs are" },
-            first_of(&worst.name, names(queues, has_dead_jobs).len() - 1),
+            first_of(&worst.name, &others),
             name = quoted_visibly(&worst.name)
         ));
     }
@@ -111,18 +113,20 @@ pub(super) fn paragraphs(queues: &[QueueStatus]) -> Vec<String> {
         let (queue, Stall { waits_for, advice, item_id, .. }) = same[0];
         paragraphs.push(format!(
             "Jobs of {} wait for {waits_for}. {advice} See `ftqueue peek {} --id {item_id}`.",
-            first_of(queue, same.len() - 1),
+            first_of(queue, &Vec::from_iter(same[1..].iter().map(|it| it.0))),
             quoted_visibly(queue)
         ));
     }
     paragraphs
 }
 
-fn first_of(queue: &str, others: usize) -> String {
+/// The advice is for the first queue, so a few others are named too.
+fn first_of(queue: &str, others: &[&str]) -> String {
     let name = shown_apart(queue);
     match others {
-        0 => name,
-        1 => format!("{name} and 1 other queue"),
-        _ => format!("{name} and {others} other queues"),
+        [] => name,
+        [other] => format!("{name} and {}", shown_apart(other)),
+        [one, other] => format!("{name}, {} and {}", shown_apart(one), shown_apart(other)),
+        _ => format!("{name} and {} other queues", others.len()),
     }
 }

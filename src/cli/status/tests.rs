@@ -64,7 +64,7 @@ fn a_queue_is_named_once_its_jobs_have_had_no_worker_for_long() {
     ];
     assert_eq!(queues::names(&all, queues::lacks_workers), ["forgotten", "left"]);
     let text = queues::paragraphs(&all).concat();
-    assert!(text.starts_with("Jobs of forgotten and 1 other queue have waited for 10"), "{text}");
+    assert!(text.starts_with("Jobs of forgotten and left have waited for 10"), "{text}");
 }
 
 #[test]

@@ -95,9 +95,7 @@ async fn status_and_queues_name_jobs_that_fail_or_are_dead() {
     };
     until("the rates are known", || named() == json!([["broken"], ["broken", "mostly"]])).await;
     let text = ok(cluster, &["status"]).replace('\n', " ");
-    for told in
-        ["attempts have failed in broken in", "14 jobs are dead in broken and 1 other queue"]
-    {
+    for told in ["attempts have failed in broken in", "14 jobs are dead in broken and mostly"] {
         assert!(text.contains(told), "{text}");
     }
     let table = ok(cluster, &["queues"]);
