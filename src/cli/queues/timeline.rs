@@ -74,6 +74,7 @@ pub(super) async fn run(arguments: TimelineArguments) -> io::Result<Exit> {
         caller.hint(&format!(
             "to get the jobs of {name} back from a backup:\n  ftqueue export {name} --backup FILE --purged > jobs.jsonl\n  ftqueue import {name} jobs.jsonl"
         ));
+        caller.hint("`export --remove` counts as a purge too: to leave out earlier ones, add --purged-since TIME");
         if loss.kind == "deleted" {
             caller.hint("its settings, schedules and subscriptions were deleted too: first restart a worker that declares them, or set them again");
         }
