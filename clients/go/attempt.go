@@ -179,7 +179,9 @@ func (j *Job) run(ctx context.Context) error {
 	return j.conclude(recovering(func() error {
 		result, err := j.handler.run(ctx, j)
 		// Many functions return nil once their context has ended, although they have not done their work.
-		if cause := context.Cause(ctx); err == nil && errors.Is(cause, ErrStopped) && j.Client().hasDefaults() {
+		// Nothing tells those from one that has finished late, and a retry is safer than a lost job.
+		cause := context.Cause(ctx)
+		if err == nil && (errors.Is(cause, ErrStopped) || errors.Is(cause, ErrTimeLimit)) && j.Client().hasDefaults() {
 			err = cause
 		}
 		if err = j.conclude(err); err == nil {

@@ -30,7 +30,7 @@ type Config struct {
 	//   - [MaxAttempts] can exceed the queue's default of 20.
 	//   - A child that is skipped for its key is no failure, unless its result is expected: see [Join].
 	//   - After [AllowFailures], a retry of the failed children judges the join again.
-	//   - A function that returns nil after [Worker.Abort] has ended its context counts as stopped, not as done.
+	//   - A function that returns nil after its [TimeLimit] or [Worker.Abort] has ended its context counts as stopped, not as done.
 	//   - A worker creates the dead-letter queues that its settings name.
 	//   - A worker with schedules or topics needs App.
 	Defaults string
