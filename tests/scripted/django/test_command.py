@@ -9,7 +9,7 @@ import pytest
 from django.conf import settings
 from django.core import checks
 from django.core.management import CommandError, call_command, load_command_class
-from support import manage, stop, until
+from support import TIMEOUT, manage, stop, until
 
 
 def test_it_has_the_flags_of_the_plain_worker():
@@ -68,3 +68,16 @@ get_app().task(lambda job: open({str(began)!r}, 'w').write('job'), name='note')
         client.send("default", "{}")
         wait_for("job")
         stop(worker)
+
+
+def test_logging_does_not_silence_a_worker_whose_settings_import_the_library(client, tmp_path, capfd):
+    (tmp_path / "logged.py").write_text(
+        "import ftqueue\n"
+        "INSTALLED_APPS, FTQUEUE_APP, LOGGING = ['ftqueue.django'], 'logged.app', {'version': 1}\n"
+        "app = ftqueue.App()\n"
+        "app.task(lambda job: 1 / 0, name='divide', max_attempts=1)\n"
+    )
+    client.send("default", "{}")
+    with manage("ftqueue_worker", "--until-empty", "--settings=logged", PYTHONPATH=str(tmp_path)) as worker:
+        assert worker.wait(TIMEOUT) == 0
+    assert "failed: ZeroDivisionError" in capfd.readouterr().err

@@ -7,6 +7,7 @@ import logging
 import sys
 
 from . import App, Error, Hook, Job, Send, add_hook, remove_hook
+from ._logger import enable_again
 from ._supervisor import command, logs
 
 
@@ -53,6 +54,7 @@ class _DuringImport(Hook):
 
     def _warn(self, mistake: str) -> contextlib.AbstractContextManager[object]:
         remove_hook(self)
+        enable_again()
         logging.getLogger("ftqueue").warning('the import %s: put it under `if __name__ == "__main__":`', mistake)
         return contextlib.nullcontext()
 
@@ -71,6 +73,7 @@ def _load(parser: argparse.ArgumentParser, place: str) -> App:
         parser.error(f"{module} has no ftqueue.App named {name or 'app'}")
     # After the import, so that the app's own logging settings win.
     logging.basicConfig(level=logging.INFO, format=logs.FORMAT)
+    enable_again()
     return app
 
 

@@ -7,6 +7,7 @@ from argparse import ArgumentParser
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from .._logger import enable_again
 from ..errors import Error
 from .relay import QUERY_TIMEOUT, RelayOptions
 from .table import QueryFailed
@@ -28,6 +29,7 @@ def add_flags(parser: ArgumentParser) -> None:
 @contextlib.contextmanager
 def until_signal(flags: Mapping[str, Any]) -> Iterator[RelayOptions]:
     """The options of a relay that ends after its batch at SIGTERM or Ctrl-C, and at once at a second one."""
+    enable_again()
     stop = threading.Event()
     numbers = (signal.SIGTERM, signal.SIGINT) if threading.current_thread() is threading.main_thread() else ()
 

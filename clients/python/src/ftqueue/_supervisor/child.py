@@ -15,6 +15,7 @@ import time
 import traceback
 from collections.abc import Callable
 
+from .._logger import enable_again
 from .._plain import family
 from .._tasks import helpers, offshoots, remains, sockets, stop_signals
 from .._tasks.app import App
@@ -57,6 +58,7 @@ def serve(load: Callable[[], App], options: WorkOptions, *, measures: bool) -> N
 
     async def take_over(app: App, given: WorkOptions) -> bool:
         if is_loading:
+            enable_again()
             if given.get("until_empty"):
                 return False
             log.warning(

@@ -10,6 +10,7 @@ from django.core.management import BaseCommand, CommandError
 from django.utils.module_loading import autodiscover_modules
 
 from .... import App, Error
+from ...._logger import enable_again
 from ...._supervisor import command, logs
 from ..._project import get_app
 
@@ -59,6 +60,7 @@ class Command(BaseCommand):
             from ...backend import add_tasks
 
             add_tasks(app)
+        enable_again()
         # Only if the project's LOGGING sends these lines nowhere. A handler at the root would double Django's lines.
         if not (log := logging.getLogger("ftqueue")).hasHandlers():
             handler = logging.StreamHandler()
