@@ -8,6 +8,7 @@ import inspect
 import json
 import logging
 import os
+import sys
 import threading
 import time
 import traceback
@@ -94,6 +95,7 @@ class Call:
         if not self._may_begin():
             return None
         job._has_begun = True
+        _copy_decimal_context()
         began = time.thread_time() if self.limit else 0
         with contextlib.ExitStack() as hooks:
             if has_hooks(task._app._hooks):
@@ -156,6 +158,12 @@ class Call:
         except BaseException as error:  # noqa: BLE001 - SystemExit would leave an asyncio task and end the event loop
             return error
         return None
+
+
+def _copy_decimal_context() -> None:
+    """A copy of the context variables still shares this mutable object, so one job's precision would reach all others."""
+    if decimal := sys.modules.get("decimal"):
+        decimal.setcontext(decimal.getcontext().copy())
 
 
 def _arguments(task: Task[Any], job: Job) -> tuple[dict[str, Any], batch.Batch | None]:

@@ -61,9 +61,10 @@ class Hook:
     def around_job(self, job: Job) -> AbstractContextManager[object]:
         """Encloses the decoding of the arguments and the task's function, in the job's thread or asyncio task.
 
-        Each job has its own copy of the context variables. `job.task` names the task, and `job.item.headers` has what
-        the sender's hooks added. The hook sees what the job raises, including `Retry` and `Reject`. A job that the
-        worker stops raises `JobStopped` with the reason, also an `async def` one. The ack follows after all hooks.
+        Each job has its own copy of the context variables, and of the `decimal` context. `job.task` names the task, and
+        `job.item.headers` has what the sender's hooks added. The hook sees what the job raises, including `Retry` and
+        `Reject`. A job that the worker stops raises `JobStopped` with the reason, also an `async def` one. The ack
+        follows after all hooks.
 
         A parent that waits for its children leaves the hook without an exception, and with `job.waiting` set.
 
