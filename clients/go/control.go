@@ -16,15 +16,15 @@ type JobRef struct {
 	Key   string
 	// Scope is the task or topic that has the Key. It counts only with [Config.Defaults]. If empty, any can have it.
 	Scope string
+	// Topics are the patterns of the task. Events that match them count too, whatever their scope.
+	Topics []string
 }
 
 // ByID names a job in the task's queue.
 func (t Task[A]) ByID(id uint64) JobRef { return JobRef{Queue: t.spec.defaults.Queue, ID: id} }
 
 // ByKey names a job in the task's queue by its deduplication key.
-func (t Task[A]) ByKey(key string) JobRef {
-	return JobRef{Queue: t.spec.defaults.Queue, Key: key, Scope: t.spec.keyScope()}
-}
+func (t Task[A]) ByKey(key string) JobRef { return t.spec.byKey(key) }
 
 func (r JobRef) target() (id *uint64, key *string, err error) {
 	switch {
@@ -41,6 +41,10 @@ func (r JobRef) target() (id *uint64, key *string, err error) {
 func (c *Client) Cancel(ctx context.Context, job JobRef) (cancelled bool, err error) {
 	_, key, err := job.target()
 	scope := c.scopeOf(job)
+	isWanted := within(scope)
+	if s := c.subscriberOf(ctx, job); s != nil {
+		isWanted = s.sees
+	}
 	search := api.FindItemsRequest{Queue: job.Queue, IDsOnly: scope == "", Filter: &api.ItemFilter{
 		Key: value(key), States: []api.State{api.StateReady, api.StateDelayed, api.StateLeased},
 	}}
@@ -51,7 +55,7 @@ func (c *Client) Cancel(ctx context.Context, job JobRef) (cancelled bool, err er
 		}
 		ids := value(page).IDs
 		for _, item := range value(page).Items {
-			if inScope(item, scope) {
+			if isWanted(item) {
 				ids = append(ids, item.ID)
 			}
 		}
@@ -79,53 +83,83 @@ type FlowChange struct {
 
 // CancelFlow cancels a job and its descendants, also those that start meanwhile. By key, it cancels all jobs with that key.
 // It needs FTQueue 0.6.0, and the permission manage on each queue of the flow. It fails with [ErrNotFound] if there is no such job.
-func (c *Client) CancelFlow(ctx context.Context, job JobRef) (FlowChange, error) {
-	return c.changeFlow(ctx, job, api.FlowActionCancel)
+func (c *Client) CancelFlow(ctx context.Context, job JobRef) (sum FlowChange, err error) {
+	scopes, err := c.scopesToChange(ctx, job, false)
+	if err == nil {
+		err = inScopes(scopes, true, func(scope string) error { return c.changeFlow(ctx, job, scope, api.FlowActionCancel, &sum) })
+	}
+	return sum, err
 }
 
 // RetryFlow retries a job's dead descendants, and then the job if it is dead. Finished steps and children do not run again.
 // By key, it takes the newest job. A dead letter moves back, and gets a new ID. Otherwise it is like [Client.CancelFlow].
 func (c *Client) RetryFlow(ctx context.Context, job JobRef) (FlowChange, error) {
-	sum, err := c.changeFlow(ctx, job, api.FlowActionRetry)
+	return c.retry(ctx, job, func(scope string, sum *FlowChange) error { return c.retryFlow(ctx, job, scope, sum) })
+}
+
+func (c *Client) retryFlow(ctx context.Context, job JobRef, scope string, sum *FlowChange) error {
+	err := c.changeFlow(ctx, job, scope, api.FlowActionRetry, sum)
 	if !errors.Is(err, ErrNotFound) {
-		return sum, err
+		return err
 	}
 	filter := api.ItemFilter{Key: shortened(job.Key)}
 	if job.ID != 0 {
 		filter.SourceIDs = []uint64{job.ID}
 	}
 	f := finder{spec: spec{defaults: NewJob{Queue: job.Queue}}, ctx: ctx, client: c}
-	letter := f.locateLetter(filter, c.scopeOf(job))
+	letter := f.locateLetter(filter, within(scope))
 	if letter == nil {
-		return sum, cmp.Or(f.err, err)
+		return cmp.Or(f.err, err)
 	}
 	if letter.State != api.StateReady {
-		return sum, nil
+		return nil
 	}
 	response, err := c.API.MoveItemsByID(ctx, api.MoveItemsByIDRequest{Queue: letter.Queue, IDs: []uint64{letter.ID}})
 	sum.Jobs, sum.Skipped = uint64(value(response).Moved), uint64(value(response).Skipped)
-	return sum, err
+	return err
 }
 
 // RestartFlow is [Client.RetryFlow] from the start, for a dead job that is no dead letter: it first removes its descendants, steps and results.
 func (c *Client) RestartFlow(ctx context.Context, job JobRef) (FlowChange, error) {
-	return c.changeFlow(ctx, job, api.FlowActionRestart)
+	return c.retry(ctx, job, func(scope string, sum *FlowChange) error {
+		return c.changeFlow(ctx, job, scope, api.FlowActionRestart, sum)
+	})
 }
 
-func (c *Client) changeFlow(ctx context.Context, job JobRef, action api.FlowAction) (sum FlowChange, err error) {
-	request := api.ChangeFlowRequest{Queue: job.Queue, Action: action, KeyScope: c.scopeOf(job)}
+// retry makes the call in the scope of the newest job.
+func (c *Client) retry(ctx context.Context, job JobRef, call func(scope string, sum *FlowChange) error) (sum FlowChange, err error) {
+	scopes := []string{c.scopeOf(job)}
+	if s := c.subscriberOf(ctx, job); s != nil {
+		scopes, err = s.unlessDenied(s.toRead())
+	}
+	if err == nil {
+		err = inScopes(scopes, false, func(scope string) error { return call(scope, &sum) })
+	}
+	return sum, err
+}
+
+func (c *Client) scopesToChange(ctx context.Context, job JobRef, oneJob bool) ([]string, error) {
+	if s := c.subscriberOf(ctx, job); s != nil {
+		return s.toChange(oneJob)
+	}
+	return []string{c.scopeOf(job)}, nil
+}
+
+// changeFlow adds its counts to sum.
+func (c *Client) changeFlow(ctx context.Context, job JobRef, scope string, action api.FlowAction, sum *FlowChange) (err error) {
+	request := api.ChangeFlowRequest{Queue: job.Queue, Action: action, KeyScope: scope}
 	request.ID, request.Key, err = job.target()
 	for more := true; more && err == nil; more = request.PageToken != "" {
 		var response *api.ChangeFlowResponse
 		response, err = c.API.ChangeFlow(ctx, request)
 		page := value(response)
-		sum = FlowChange{
+		*sum = FlowChange{
 			sum.Jobs + page.Jobs, sum.Descendants + page.Descendants,
 			sum.Unreached + page.Unreached, sum.Gone + page.Gone, sum.Skipped + page.Skipped,
 		}
 		request.PageToken = page.NextPageToken
 	}
-	return sum, explainOld(err, "a change of a whole flow")
+	return explainOld(err, "a change of a whole flow")
 }
 
 func explainOld(err error, what string) error {

@@ -26,12 +26,8 @@ func (c *Client) scope(job *NewJob) {
 	}
 }
 
-// keyScope is empty for a task with topics, because its jobs have those as scopes.
-func (s spec) keyScope() string {
-	if len(s.topics) > 0 {
-		return s.defaults.KeyScope
-	}
-	return cmp.Or(s.defaults.KeyScope, s.defaults.Task)
+func (s spec) byKey(key string) JobRef {
+	return JobRef{Queue: s.defaults.Queue, Key: key, Scope: cmp.Or(s.defaults.KeyScope, s.defaults.Task), Topics: slices.Clone(s.topics)}
 }
 
 func (c *Client) scopeOf(job JobRef) string {
@@ -43,6 +39,10 @@ func (c *Client) scopeOf(job JobRef) string {
 
 func inScope(item api.Item, scope string) bool {
 	return scope == "" || item.KeyScope == "" || item.KeyScope == scope
+}
+
+func within(scope string) func(api.Item) bool {
+	return func(item api.Item) bool { return inScope(item, scope) }
 }
 
 // warnOfCaps names the tasks that get fewer attempts than they ask for.

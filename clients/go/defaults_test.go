@@ -70,6 +70,85 @@ func TestDefaultsGiveEachTaskItsOwnKeysAndLookups(t *testing.T) {
 	})
 }
 
+// subscriber shares its queue with a task whose name fits the pattern.
+func (s *site) subscriber(pattern string) (index, bill task, publish func(key string, n int)) {
+	index, bill = s.task("index", square, keep, ftqueue.Topics(s.queue+"."+pattern)), s.task(s.queue+".bill", double, keep)
+	s.worker.SetQueue(api.SetQueueRequest{Queue: s.queue, Policy: &api.Policy{DeadQueue: new(s.queue + ".dead")}})
+	s.is(s.worker.Declare(s.ctx), nil)
+	return index, bill, func(key string, n int) {
+		s.is(s.client.Publish(s.ctx, s.queue+".new", number{n}, ftqueue.Key(key)), nil)
+	}
+}
+
+func withPatterns(t *testing.T, test func(s *site, pattern string)) {
+	for _, pattern := range []string{"new", "*"} {
+		t.Run(pattern, func(t *testing.T) { onBoth(t, func(s *site) { test(s.switched(), pattern) }) })
+	}
+}
+
+func TestASubscriberChangesOnlyItsOwnJobs(t *testing.T) {
+	withPatterns(t, func(s *site, pattern string) {
+		index, bill, publish := s.subscriber(pattern)
+		job, billed := index.ByKey("7"), s.send(bill, 1, seven)
+		s.equal(must(s.client.Cancel(s.ctx, job)), false)
+		s.is(failure(s.client.CancelFlow(s.ctx, job)), ftqueue.ErrNotFound)
+		s.is(failure(amount.Send(s.ctx, s.client, job, 1)), ftqueue.ErrNotFound)
+		publish("7", 3)
+		must(amount.Send(s.ctx, s.client, job, 1))
+		s.send(index, 1, seven)
+		s.equal(failure(amount.Send(s.ctx, s.client, job, 1)) != nil, true)
+		s.equal([]uint64{must(s.client.CancelFlow(s.ctx, job)).Jobs, must(s.client.RetryFlow(s.ctx, job)).Jobs}, []uint64{2, 1})
+		s.equal([]any{must(s.client.Cancel(s.ctx, job)), s.job(billed).State}, []any{true, api.StateReady})
+		must(s.client.Cancel(s.ctx, bill.ByID(s.send(bill, 1, ftqueue.Key("8")))))
+		s.is(failure(s.client.RetryFlow(s.ctx, index.ByKey("8"))), ftqueue.ErrNotFound)
+	})
+}
+
+func TestASubscriberReadsOnlyItsOwnJobs(t *testing.T) {
+	withPatterns(t, func(s *site, pattern string) {
+		index, bill, publish := s.subscriber(pattern)
+		publish("7", -1)
+		publish("8", 3)
+		s.drain()
+		for _, key := range []string{"7", "8", "9"} {
+			s.send(bill, 1, ftqueue.Key(key))
+		}
+		state := func(key string) string { return must(index.StatusByKey(s.ctx, s.client, key)).State }
+		for range 2 {
+			s.equal([]string{state("7"), state("8"), state("9")}, []string{"dead", "done", "gone"})
+			s.drain()
+		}
+		s.equal(must(index.ResultByKey(s.ctx, s.client, "8")), 9)
+		// The fake cannot move a dead letter back.
+		if strings.HasSuffix(s.Name(), "cluster") {
+			s.equal(must(s.client.RetryFlow(s.ctx, index.ByKey("7"))).Jobs, uint64(1))
+		}
+	})
+}
+
+func TestASubscriberChangesJobsWithoutThePermissionRead(t *testing.T) {
+	for _, pattern := range []string{"new", "*"} {
+		t.Run(pattern, func(t *testing.T) {
+			old, fake := onFake(t)
+			s := old.switched()
+			index, bill, publish := s.subscriber(pattern)
+			if publish("7", 3); pattern != "*" {
+				s.send(bill, 1, seven)
+			}
+			fake.intercept(func(request any) error {
+				switch request.(type) {
+				case *api.GetItemRequest, *api.FindItemsRequest:
+					return &ftqueue.Error{Code: "permission_denied"}
+				}
+				return nil
+			})
+			job := index.ByKey("7")
+			must(amount.Send(s.ctx, s.client, job, 1))
+			s.equal([]uint64{must(s.client.CancelFlow(s.ctx, job)).Jobs, must(s.client.RetryFlow(s.ctx, job)).Jobs}, []uint64{1, 1})
+		})
+	}
+}
+
 func TestDefaultsCreateADeadLetterQueueAndFindTheLetterOfTheRightTask(t *testing.T) {
 	onBoth(t, func(old *site) {
 		s, letters := old.switched(), old.queue+".dead"

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -221,7 +220,13 @@ func (f *finder) byID(id uint64) *api.Item {
 
 // byKey ignores ids below least, because those jobs had other arguments.
 func (f *finder) byKey(key string, least uint64) (newest *api.Item) {
-	scope := f.client.scopeOf(JobRef{Key: key, Scope: f.keyScope()})
+	ref := f.spec.byKey(key)
+	scope := f.client.scopeOf(ref)
+	if s := f.client.subscriberOf(f.ctx, ref); s != nil {
+		s.finder = *f
+		scope = s.toRead()
+		f.err = s.err
+	}
 	if job := f.get(api.GetItemRequest{Queue: f.defaults.Queue, Key: &key, KeyScope: scope}); job != nil && job.ID >= least {
 		if newest, least = job, job.ID+1; job.State != api.StateDead {
 			return job
@@ -233,7 +238,7 @@ func (f *finder) byKey(key string, least uint64) (newest *api.Item) {
 	if f.keepResult == 0 {
 		return newest
 	}
-	if done, err := strconv.ParseUint(string(value(f.kept("key", key, scope)).Body), 10, 64); err == nil && done >= least {
+	if done := linkedID(value(f.kept("key", key, scope))); done >= least {
 		return f.kept("id", done, "")
 	}
 	return newest
@@ -241,7 +246,7 @@ func (f *finder) byKey(key string, least uint64) (newest *api.Item) {
 
 // letter returns a dead letter as a dead job of its own queue.
 func (f *finder) letter(filter api.ItemFilter, scope string) *api.Item {
-	item := f.locateLetter(filter, scope)
+	item := f.locateLetter(filter, within(scope))
 	if item != nil {
 		item.Queue, item.ID, item.Attempts, item.State = f.defaults.Queue, value(item.Source).ID, value(item.Source).Attempts, api.StateDead
 	}
@@ -249,7 +254,7 @@ func (f *finder) letter(filter api.ItemFilter, scope string) *api.Item {
 }
 
 // locateLetter searches up to four dead-letter queues in a row.
-func (f *finder) locateLetter(filter api.ItemFilter, scope string) (found *api.Item) {
+func (f *finder) locateLetter(filter api.ItemFilter, isWanted func(api.Item) bool) (found *api.Item) {
 	filter.SourceQueue = &f.defaults.Queue
 	request := api.FindItemsRequest{Queue: f.defaults.Queue, Filter: &filter}
 	for depth := 0; depth < 4 && found == nil && f.err == nil && request.Queue != ""; depth++ {
@@ -258,7 +263,7 @@ func (f *finder) locateLetter(filter api.ItemFilter, scope string) (found *api.I
 		for more := request.Queue != ""; more; more = request.PageToken != "" {
 			var page *api.FindItemsResponse
 			page, err = f.client.API.FindItems(f.ctx, request)
-			for _, item := range where(value(page).Items, func(item api.Item) bool { return inScope(item, scope) }) {
+			for _, item := range where(value(page).Items, isWanted) {
 				found = &item
 			}
 			request.PageToken = value(page).NextPageToken

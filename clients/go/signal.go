@@ -44,14 +44,23 @@ func (s Signal[T]) Send(ctx context.Context, client *Client, job JobRef, value T
 	if len(given.once) > 64 {
 		given.once = fmt.Sprintf("%x", sha256.Sum256([]byte(given.once)))
 	}
-	request := api.SendSignalRequest{Queue: job.Queue, Name: s.name, KeyScope: client.scopeOf(job), OneTimeName: cmp.Or(given.once, rand.Text())}
+	request := api.SendSignalRequest{Queue: job.Queue, Name: s.name, OneTimeName: cmp.Or(given.once, rand.Text())}
 	if request.Body, err = marshal(value); err != nil {
 		return false, invalid("cannot encode the signal %q: %v", s.name, err)
 	}
 	if request.ID, request.Key, err = job.target(); err != nil {
 		return false, err
 	}
-	response, err := client.API.SendSignal(ctx, request)
+	scopes, err := client.scopesToChange(ctx, job, true)
+	if err != nil {
+		return false, err
+	}
+	var response *api.SendSignalResponse
+	err = inScopes(scopes, false, func(scope string) (err error) {
+		request.KeyScope = scope
+		response, err = client.API.SendSignal(ctx, request)
+		return err
+	})
 	return err == nil && response.EndedWait, explainOld(err, "a signal")
 }
 

@@ -179,8 +179,8 @@ func (w *Worker) register(h *handler) {
 	w.handlers[h.defaults.Task] = h
 }
 
-func (h *handler) matches(topic string) bool {
-	return slices.ContainsFunc(h.topics, func(pattern string) bool {
+func (s *spec) matches(topic string) bool {
+	return slices.ContainsFunc(s.topics, func(pattern string) bool {
 		prefix, wild := strings.CutSuffix(pattern, "*")
 		return topic == pattern || (wild && strings.HasPrefix(topic, prefix))
 	})

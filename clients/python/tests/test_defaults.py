@@ -9,9 +9,10 @@ import sys
 from datetime import date, timedelta
 from uuid import UUID
 
+import grpc
 import pytest
 import sqlalchemy as sa
-from support import ROOT, TIMEOUT, counts, python
+from support import ROOT, TIMEOUT, Refusal, counts, python
 from test_deploys import working
 from test_flows_faults import proxy
 
@@ -78,6 +79,85 @@ def test_each_topic_has_its_own_keys_and_its_handler_finds_them(fake_or_shared):
     assert [app.publish(f"order.{it}", key="7").stored for it in "aba"] == [1, 1, 0]
     fake_or_shared.run(app, **({"concurrency": 1} if hasattr(fake_or_shared, "endpoints") else {}))
     assert audit.result(key="7") == "order.c"
+
+
+def subscriber(topics):
+    """It shares its queue with a subscriber of another topic, and with a task whose name fits its pattern."""
+    app = ftqueue.App(**NEW)
+
+    @app.task(topics=topics, keep_result=600)
+    def index(job, fails=False):
+        if fails:
+            raise ftqueue.Reject("corrupt")
+        return "indexed"
+
+    app.task(lambda job: "shared", name="share", topics="shared", keep_result=600)
+    return app, index, app.task(lambda job: "billed", name="doc.bill", key="7", keep_result=600)
+
+
+@pytest.mark.parametrize("topics", [["doc.new", "doc.edited"], "doc.*"])
+def test_a_subscriber_changes_only_its_own_jobs(fake_or_shared, topics):
+    app, index, bill = subscriber(topics)
+    app.declare()
+    bill.send()
+    assert [index.cancel(key="7"), index.cancel(key="7", with_children=False)] == [0, 0]
+    with pytest.raises(ftqueue.NotFound):
+        index.signal("7", "go")
+    app.publish("doc.new", key="7")
+    index.signal("7", "go")
+    app.publish("doc.edited", key="7", key_scope="chosen")
+    index.using(key="7").send()
+    app.publish("shared", key="7")
+    with pytest.raises(ftqueue.Error) as raised:
+        index.signal("7", "go")
+    assert raised.value.reason == "KEY_AMBIGUOUS"
+    assert [index.cancel(key="7"), index.retry(key="7"), index.cancel(key="7", with_children=False)] == [3, 1, 1]
+    assert [it.key_scope for it in app.client.list_items("default", state="ready")] == ["doc.bill", "shared"]
+    bill.cancel(bill.using(key="8").send())
+    with pytest.raises(ftqueue.NotFound):
+        index.retry(key="8")
+
+
+@pytest.mark.parametrize("topics", ["doc.new", "doc.*"])
+@pytest.mark.parametrize("settings", [{}, {"dead_queue": "failed"}])
+def test_a_subscriber_reads_only_its_own_jobs(fake_or_shared, topics, settings):
+    app, index, bill = subscriber(topics)
+    app.queue("default", **settings)
+    app.declare()
+    for key, fails in (("7", True), ("8", False)):
+        app.publish("doc.new", {"fails": fails}, key=key)
+    fake_or_shared.run(app, raise_errors=False)
+    for key in "789":
+        bill.using(key=key).send()
+        app.publish("shared", key=key)
+    for _ in range(2):
+        assert [index.status(key=key).state for key in "789"] == ["dead", "done", "gone"]
+        assert index.result(key="8", timeout=0) == "indexed"
+        fake_or_shared.run(app)
+    # The fake cannot move a dead letter back.
+    if not settings or hasattr(fake_or_shared, "endpoints"):
+        assert index.retry(key="7") == 1
+
+
+@pytest.mark.parametrize("topics", ["doc.new", "doc.*"])
+def test_a_subscriber_changes_jobs_without_the_permission_read(shared, topics):
+    def deny(_, send):
+        raise Refusal("PERMISSION_DENIED", "RIGHT_MISSING")
+
+    def change(request, send):
+        try:
+            return send(request)
+        except grpc.RpcError as error:
+            raise Refusal(error.code().name, "ITEM_NOT_FOUND") from None
+
+    app, index, bill = subscriber(topics)
+    app.declare()
+    app.publish("doc.new", key="7")
+    if "*" not in topics:
+        bill.send()
+    with proxy(shared, GetItem=deny, FindItems=deny, ChangeFlow=change, SendSignal=change):
+        index.signal("7", "go")
+        assert [index.cancel(key="7"), index.retry(key="7")] == [1, 1]
 
 
 def test_follow_ups_children_batches_and_schedules_have_their_scopes(fake_or_shared):

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { App, type AppOptions, type Job, Outbox, Reject, Retry } from "ftqueue";
+import { App, type AppOptions, CallError, type Job, Outbox, Reject, Retry } from "ftqueue";
 import { Fake } from "ftqueue/testing";
 import { bothWays, newApp, olderReplica, startCluster, until } from "./support.ts";
 
@@ -35,6 +35,63 @@ onBoth("each task has its own keys, also for results, signals, cancels and retri
   await run();
   assert.deepEqual([await one.result(SEVEN, NOW), await other.result(SEVEN, NOW)], ["one 1", "other 2"]);
 });
+
+for (const pattern of ["new", "*"]) {
+  /** The name of `bill` fits the pattern. */
+  const subscriber = async (app: App) => {
+    const prefix = `${app.task("none").queue}.doc`;
+    const handler = ({ fails }: { fails?: boolean }) => (fails ? Promise.reject(new Reject("corrupt")) : "indexed");
+    const index = app.task("index", handler, { topics: [`${prefix}.${pattern}`], keepResult: "1h" });
+    const bill = app.task(`${prefix}.bill`, () => "billed", KEPT);
+    app.queue(index.queue, { deadQueue: `${index.queue}.dead` });
+    await app.declare();
+    return { index, bill, publish: (key: string, fails = false) => app.publish(`${prefix}.new`, { fails }, { key }) };
+  };
+
+  onBoth(`a subscriber of ${pattern} changes only its own jobs`, async (app) => {
+    const { index, bill, publish } = await subscriber(app);
+    await bill.send({});
+    await assert.rejects(index.cancel(SEVEN), { code: "NOT_FOUND" });
+    await assert.rejects(index.signal(SEVEN, "go", 1), { code: "NOT_FOUND" });
+    await publish("7");
+    await index.signal(SEVEN, "go", 1);
+    await index.send({}, SEVEN);
+    await assert.rejects(index.signal(SEVEN, "go", 1), { reason: "KEY_AMBIGUOUS" });
+    assert.equal(await index.cancel(SEVEN), 2);
+    assert.deepEqual([await index.retry(SEVEN), await index.cancel(SEVEN, { children: false })], [1, 1]);
+    assert.equal(await bill.cancel(await bill.send({}, { key: "8" })), 1);
+    await assert.rejects(index.retry({ key: "8" }), { code: "NOT_FOUND" });
+    assert.equal((await bill.status(SEVEN)).state, "ready");
+  });
+
+  onBoth(`a subscriber of ${pattern} reads only its own jobs`, async (app, run) => {
+    const { index, bill, publish } = await subscriber(app);
+    await Promise.all([publish("7", true), publish("8")]);
+    await run();
+    for (const key of "789") await bill.send({}, { key });
+    for (let round = 0; round < 2; round++) {
+      const states = await Promise.all([..."789"].map(async (key) => (await index.status({ key })).state));
+      assert.deepEqual([...states, await index.result({ key: "8" }, NOW)], ["dead", "done", "gone", "indexed"]);
+      await run();
+    }
+    // The fake cannot move a dead letter back.
+    assert.equal(await index.retry(SEVEN).catch(({ reason }) => (reason === "METHOD_UNKNOWN" ? 1 : reason)), 1);
+  });
+
+  onBoth(`a subscriber of ${pattern} changes jobs without the permission read`, async (app) => {
+    const { index, bill, publish } = await subscriber(app);
+    await publish("7");
+    if (pattern !== "*") await bill.send({});
+    const { client } = app;
+    const denial = new CallError("denied", "PERMISSION_DENIED", "RIGHT_MISSING", "unknown");
+    app.client = {
+      call: (...all) => (/^(GetItem|FindItems)$/.test(all[0]) ? Promise.reject(denial) : client.call(...all)),
+      close: () => client.close(),
+    };
+    await index.signal(SEVEN, "go", 1);
+    assert.deepEqual([await index.cancel(SEVEN), await index.retry(SEVEN)], [1, 1]);
+  });
+}
 
 onBoth("the dead-letter queue is created, and a key finds only the dead letter of its task", async (app, run) => {
   const [one, other] = ["one", "other"].map((name) => app.task(name, () => Promise.reject(new Reject(name)), KEPT));

@@ -4,7 +4,7 @@ import type { Caller } from "../client/client.js";
 import { CallError, is } from "../client/errors.js";
 import type { ChangeFlowRequest } from "../generated/api.js";
 import { chunks, sharesKey } from "./items.js";
-import { findLetter, type Target } from "./results.js";
+import { findLetter, inScope, type Target } from "./results.js";
 import { cancelFlow, pages, retryFlow } from "./tree.js";
 
 /** Returns how many jobs have changed, with the descendants. */
@@ -36,7 +36,8 @@ export async function retry(client: Caller, target: Target): Promise<number> {
   } catch (error) {
     if (!is(error, "NOT_FOUND")) throw error;
     const { queue, id, key, keyScope } = target;
-    const letter = await findLetter(client, { sourceQueue: queue, sourceIds: id === undefined ? [] : [id], key }, keyScope);
+    const wanted = { sourceQueue: queue, sourceIds: id === undefined ? [] : [id], key };
+    const letter = await findLetter(client, wanted, inScope(keyScope));
     if (!letter) throw error;
     if (letter.state !== "STATE_READY") return 0;
     const { moved, skipped } = await client.call("MoveItemsById", { queue: letter.queue, ids: [letter.id] });

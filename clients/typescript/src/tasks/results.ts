@@ -123,6 +123,13 @@ interface Lookup {
   /** The task's `keepResult` in milliseconds; 0 if this process does not know it. */
   keptFor: number;
   keyScope?: string;
+  /** For a task with topics: finds the scope for a key. */
+  scopeFor?: (key: string) => Promise<string>;
+}
+
+export function linkedId(link?: Item): bigint {
+  const text = new TextDecoder().decode(link?.body);
+  return /^\d{1,20}$/.test(text) ? BigInt(text) : 0n;
 }
 
 /** Finds out what became of the jobs of one queue. */
@@ -177,17 +184,18 @@ export class Results {
       const id = BigInt(job);
       return (await this.#get(this.queue, { id })) ?? (await this.#kept(`id/${id}`)) ?? this.#deadLetter({ sourceIds: [id] });
     }
-    const [key, { keyScope }] = [shortened(job.key), this.lookup];
+    const key = shortened(job.key);
+    const keyScope = (await this.lookup.scopeFor?.(key)) ?? this.lookup.keyScope;
     const stored = await this.#get(this.queue, { key, keyScope });
     if (stored && stored.id >= least && stored.state !== "STATE_DEAD") return stored;
     const letter = await this.#deadLetter({ key }, keyScope);
     const dead = letter && letter.id > (stored?.id ?? 0) ? letter : stored;
-    const link = new TextDecoder().decode((await this.#kept(`key/${key}`, keyScope))?.body);
-    const done = /^\d{1,20}$/.test(link) ? BigInt(link) : 0n;
+    const done = linkedId(await this.#kept(`key/${key}`, keyScope));
     if (dead && dead.id >= least && dead.id >= done) return dead;
     const result = done >= least ? await this.#kept(`id/${done}`) : undefined;
     // The link that an older worker writes has no scope, so it can be another task's.
-    return sharesKey(keyScope, shortened(result?.headers.task ?? "")) ? result : undefined;
+    const isOfTopic = keyScope !== this.lookup.keyScope;
+    return isOfTopic || sharesKey(keyScope, shortened(result?.headers.task ?? "")) ? result : undefined;
   }
 
   async #kept(key: string, keyScope?: string): Promise<Item | undefined> {
@@ -203,16 +211,20 @@ export class Results {
   }
 
   async #deadLetter(wanted: ItemFilterInput, keyScope?: string): Promise<Item | undefined> {
-    const letter = await findLetter(this.client, { ...wanted, sourceQueue: this.queue }, keyScope, this.lookup.signal);
+    const letter = await findLetter(this.client, { ...wanted, sourceQueue: this.queue }, inScope(keyScope), this.lookup.signal);
     return letter && { ...letter, ...letter.source, state: "STATE_DEAD" };
   }
+}
+
+export function inScope(keyScope?: string): (item: Item) => boolean {
+  return (item) => sharesKey(keyScope, item.keyScope);
 }
 
 /** The newest dead letter that matches, if the caller may read its queue. */
 export async function findLetter(
   client: Caller,
   filter: ItemFilterInput & { sourceQueue: string },
-  keyScope?: string,
+  isWanted: (item: Item) => boolean,
   signal?: AbortSignal,
 ): Promise<Item | undefined> {
   const unreadable = ignore("NOT_FOUND", "PERMISSION_DENIED");
@@ -223,7 +235,7 @@ export async function findLetter(
     let pageToken = "";
     do {
       const page = await client.call("FindItems", { queue, filter, pageToken }, { signal }).catch(unreadable);
-      last = page?.items.findLast((item) => sharesKey(keyScope, item.keyScope)) ?? last;
+      last = page?.items.findLast(isWanted) ?? last;
       pageToken = page?.nextPageToken ?? "";
     } while (pageToken);
   }

@@ -21,9 +21,10 @@ import {
 } from "./items.js";
 import type { Job } from "./job.js";
 import type { Registry } from "./registry.js";
-import { type JobRef, type ResultOptions, Results, type Status, targetOf } from "./results.js";
+import { type JobRef, type ResultOptions, Results, type Status, type Target, targetOf } from "./results.js";
 import { asSignal, bodyOf, type Signal } from "./signal.js";
 import { stripped } from "./strip.js";
+import { inScopes, matches, Subscriber } from "./subscriber.js";
 import { type Revive, revived } from "./values.js";
 
 /** Runs one attempt. If it returns, the job is done. If it throws, the job gets another attempt. */
@@ -68,10 +69,6 @@ const TASK_OPTIONS = [
   "revive",
   "onFailure",
 ];
-
-export function matches(pattern: string, topic: string): boolean {
-  return pattern.endsWith("*") ? topic.startsWith(pattern.slice(0, -1)) : topic === pattern;
-}
 
 /** A function with the arguments `A` and the result `R`, which workers run. `app.task` makes one. */
 export class Task<A extends object, R = void> {
@@ -200,8 +197,10 @@ export class Task<A extends object, R = void> {
     job: bigint | string | null | { key: string },
     { queue = this.queue, children = true }: { queue?: string; children?: boolean } = {},
   ): Promise<number> {
-    const target = targetOf(queue, job, this.#scope);
-    return children ? changeFlow(this.#app.client, target, "ACTION_CANCEL") : cancelOnly(this.#app.client, target);
+    const { client } = this.#app;
+    const targets = await this.#targets(queue, job, (subscriber, key) => subscriber.toChange(key));
+    const cancel = (target: Target) => (children ? changeFlow(client, target, "ACTION_CANCEL") : cancelOnly(client, target));
+    return (await inScopes(targets, cancel, { all: true })).reduce((sum, count) => sum + count);
   }
 
   /**
@@ -213,8 +212,9 @@ export class Task<A extends object, R = void> {
     job: bigint | string | null | { key: string },
     { queue = this.queue, fromStart = false }: { queue?: string; fromStart?: boolean } = {},
   ): Promise<number> {
-    const target = targetOf(queue, job, this.#scope);
-    return fromStart ? changeFlow(this.#app.client, target, "ACTION_RESTART") : retry(this.#app.client, target);
+    const { client } = this.#app;
+    const targets = await this.#targets(queue, job, (subscriber, key) => subscriber.toRetry(key));
+    return (await inScopes(targets, (it) => (fromStart ? changeFlow(client, it, "ACTION_RESTART") : retry(client, it))))[0];
   }
 
   /**
@@ -233,7 +233,8 @@ export class Task<A extends object, R = void> {
     const typed = asSignal(signal);
     const oneTimeName = Buffer.byteLength(idempotencyKey) > 64 ? sha256(idempotencyKey) : idempotencyKey;
     const fields = { name: typed.name, body: bodyOf(typed, value), oneTimeName };
-    return (await this.#app.client.call("SendSignal", { ...targetOf(queue, job, this.#scope), ...fields }, limits)).endedWait;
+    const targets = await this.#targets(queue, job, (subscriber, key) => subscriber.toChange(key, true), limits.signal);
+    return (await inScopes(targets, (it) => this.#app.client.call("SendSignal", { ...it, ...fields }, limits)))[0].endedWait;
   }
 
   /** @internal */
@@ -258,14 +259,34 @@ export class Task<A extends object, R = void> {
     return (other.options.topics ?? []).some((pattern) => this.handles(pattern.replace(/\*$/, "")));
   }
 
-  /** For lookups by key. The jobs of events have the scopes of their topics, so their task must look in all. */
+  /** For lookups by key. */
   get #scope(): string | undefined {
-    return this.#app.isCurrent && !this.options.topics?.length ? shortened(this.name) : undefined;
+    return this.#app.isCurrent ? shortened(this.name) : undefined;
+  }
+
+  /** There is none if one scope covers all its jobs. */
+  #subscriber(queue: string, signal?: AbortSignal): Subscriber | undefined {
+    const { topics } = this.options;
+    return this.#scope && topics?.length ? new Subscriber(this.#app.client, queue, this.name, topics, signal) : undefined;
+  }
+
+  async #targets(
+    queue: string,
+    job: JobRef,
+    look: (subscriber: Subscriber, key: string) => Promise<(string | undefined)[]>,
+    signal?: AbortSignal,
+  ): Promise<Target[]> {
+    const [target, subscriber] = [targetOf(queue, job, this.#scope), this.#subscriber(queue, signal)];
+    return subscriber && target.key
+      ? (await look(subscriber, target.key)).map((keyScope) => ({ ...target, keyScope }))
+      : [target];
   }
 
   #results(queue: string, signal: AbortSignal | undefined, areKept: boolean): Results {
     const keptFor = millis(this.options.keepResult ?? 0);
-    return new Results(this.#app.client, queue, { signal, areKept, keptFor, keyScope: this.#scope });
+    const subscriber = this.#subscriber(queue, signal);
+    const scopeFor = subscriber && ((key: string) => subscriber.toRead(key, areKept));
+    return new Results(this.#app.client, queue, { signal, areKept, keptFor, keyScope: this.#scope, scopeFor });
   }
 
   async #push(options: SendOptions<A>, encode: (options: JobOptions<A>) => Outgoing[]): Promise<(bigint | null)[]> {

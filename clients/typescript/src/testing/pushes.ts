@@ -2,7 +2,7 @@ import { decode } from "../client/codec.js";
 import { CallError } from "../client/errors.js";
 import type * as api from "../generated/api.js";
 import { sharesKey } from "../tasks/items.js";
-import { matches } from "../tasks/task.js";
+import { matches } from "../tasks/subscriber.js";
 import { checkBatch } from "./checks.js";
 import type { Queue, Stored } from "./queue.js";
 import { count, isDead, type Store, waitsForSignal } from "./store.js";

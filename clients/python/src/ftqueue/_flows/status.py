@@ -42,13 +42,15 @@ class JobStatus:
 
 
 def status(
-    session: Session, queue: str, id: int | None, key: str | None, scope: str, keep_result: float
+    session: Session, queue: str, id: int | None, key: str | None, scope: results.Scope, keep_result: float
 ) -> Steps[JobStatus]:
-    which = flows.which(id or None, key, scope)
+    which = flows.which(id or None, key)
     if keep_result:
         item = yield from results.find(session, queue, id, key, scope)
         item = None if item and results.is_over(item, queue, keep_result) else item
     else:
+        if key:
+            which["key_scope"] = yield from results.scope_for(scope, key)
         item = (yield from results.get(session, queue, **which)) or (yield from letters.find(session, queue, **which))
     return _of(item) if item and item.queue == queue else JobStatus(state="done" if item else "gone")
 

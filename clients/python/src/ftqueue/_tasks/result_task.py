@@ -58,7 +58,7 @@ class ResultTask(TypedTask[P, R], Generic[P, R]):
         if seconds and current_lease() is not None:
             message = "a job waits for a result of %s, and workers deadlock if all slots do: use job.spawn and job.join"
             self._warn(message, self.name)
-        session, stored, scope = self._app.client._session, key and shortened(key), self._scope_to_find
+        session, stored, scope = self._app.client._session, key and shortened(key), self._scope_to_read
         # `using` can have given a job a plain key, although the task's keys are `Scoped`.
         if own != stored and not self._is_own(
             (yield from results.wait(session, self.queue, id, stored, scope, seconds, ended=False))

@@ -7,7 +7,7 @@ not written: the dead item is its record, even if no worker saw it die.
 import contextlib
 import math
 import time
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from datetime import UTC, datetime, timedelta
 from functools import partial
 
@@ -27,6 +27,8 @@ LONGEST_KEPT = _DELAY.total_seconds()
 _SHORTEST_PAUSE, _LONGEST_PAUSE = 0.01, 1.0
 _CHECK_EVERY = 60.0
 _WAITERS, _WORKERS = "waiters the permission read", "workers the permissions push and manage"
+# A scope, or what finds the one for a key.
+Scope = str | Callable[[str], Steps[str]]
 
 
 class JobFailed(Exception):
@@ -72,7 +74,7 @@ def is_over(found: Item, queue: str, keep: float = 0) -> bool:
     return 0 < ((found.remove_time - found.push_time).total_seconds() if found.remove_time else keep) < age
 
 
-def find(session: Session, queue: str, id: int | None, key: str | None, scope: str = "") -> Steps[Item | None]:
+def find(session: Session, queue: str, id: int | None, key: str | None, scope: Scope = "") -> Steps[Item | None]:
     """The job's item if it is still in the queue or a dead letter, or else its result. It looks by id first."""
     # The job comes first. In another order, its ack or its death could fall between two calls.
     if id and (
@@ -87,7 +89,16 @@ def find(session: Session, queue: str, id: int | None, key: str | None, scope: s
     return (yield from _by_key(session, queue, id, key, scope)) or (yield from _by_key(session, queue, id, key, scope))
 
 
-def _by_key(session: Session, queue: str, id: int | None, key: str, scope: str) -> Steps[Item | None]:
+def scope_for(scope: Scope, key: str) -> Steps[str]:
+    return scope if isinstance(scope, str) else (yield from scope(key))
+
+
+def linked_id(link: Item | None) -> int:
+    return int(link.body) if link and link.body.isdigit() and len(link.body) <= 20 else 0
+
+
+def _by_key(session: Session, queue: str, id: int | None, key: str, scope: Scope) -> Steps[Item | None]:
+    scope = yield from scope_for(scope, key)
     job = yield from get(session, queue, key=key, key_scope=scope)
     # A later job can have replaced the one with this id. An earlier one had other arguments.
     least = id or 1
@@ -99,12 +110,12 @@ def _by_key(session: Session, queue: str, id: int | None, key: str, scope: str) 
         job = letter
     with _explaining_denial(queue, _WAITERS):
         link = yield from get(session, queue_of(queue), key=shortened(f"key/{key}"), key_scope=scope)
-    done = int(link.body) if link and link.body.isdigit() and len(link.body) <= 20 else 0
+    done = linked_id(link)
     return (yield from _result(session, queue, done)) if done >= (job.id + 1 if job else least) else job
 
 
 def wait(
-    session: Session, queue: str, id: int | None, key: str | None, scope: str, timeout: float, *, ended: bool = True
+    session: Session, queue: str, id: int | None, key: str | None, scope: Scope, timeout: float, *, ended: bool = True
 ) -> Steps[Item | None]:
     """`find`, until the job has ended; without `ended`, until a replica answers.
 

@@ -7,6 +7,7 @@ import logging
 import re
 import string
 from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from typing import Any, Concatenate, Generic, Literal, ParamSpec, Protocol, Self, TypeVar, Unpack, overload
 
 from .._flows import batch
@@ -28,7 +29,9 @@ from .declared import Declared
 from .hooks import Hook, Send, around_send, has_hooks
 from .job import Job
 from .lifespan import Lifespan
+from .results import Scope
 from .signature import Binder, check_ran, signature_without_job
+from .subscriber import Subscriber, in_first
 
 log = logging.getLogger("ftqueue")
 P = ParamSpec("P")
@@ -309,8 +312,19 @@ class Task(Generic[P]):
 
     @property
     def _scope_to_find(self) -> str:
-        """Also without `defaults`, because a newer process can have sent the job. Events have their topics' scopes."""
-        return "" if self.topics else str(self._options.get("key_scope", limits.shortened(self.name)))
+        """Also without `defaults`, because a newer process can have sent the job."""
+        return str(self._options.get("key_scope", limits.shortened(self.name)))
+
+    @property
+    def _subscriber(self) -> Subscriber | None:
+        """None if one scope covers all its jobs."""
+        if not self.topics or not (own := self._scope_to_find):
+            return None
+        return Subscriber(self._app.client._session, self.queue, self.name, own, self.topics, bool(self.keep_result))
+
+    @property
+    def _scope_to_read(self) -> Scope:
+        return subscriber.to_read if (subscriber := self._subscriber) else self._scope_to_find
 
     def _warn(self, message: str, *values: object) -> None:
         if message not in self._warnings:
@@ -325,12 +339,22 @@ class Task(Generic[P]):
 
     def _status(self, id: int | None, key: str | None) -> Steps[JobStatus]:
         return status(
-            self._app.client._session, self.queue, id, self._stored(key), self._scope_to_find, self.keep_result
+            self._app.client._session, self.queue, id, self._stored(key), self._scope_to_read, self.keep_result
         )
 
+    def _scopes(
+        self, id: int | None, key: str | None, look: Callable[[Subscriber, str], Steps[list[str]]]
+    ) -> Steps[list[str]]:
+        if id is None and key and (subscriber := self._subscriber):
+            return (yield from look(subscriber, key))
+        return [self._scope_to_find]
+
     def _retry(self, id: int | None, key: str | None, from_start: bool) -> Steps[int]:
-        session, key, scope = self._app.client._session, self._stored(key), self._scope_to_find
-        retried, skipped = yield from flows.retry(session, self.queue, flows.which(id, key, scope), from_start)
+        session, key = self._app.client._session, self._stored(key)
+        scopes = yield from self._scopes(id, key, Subscriber.to_retry)
+        retried, skipped = yield from in_first(
+            scopes, lambda scope: flows.retry(session, self.queue, flows.which(id, key, scope), from_start)
+        )
         if skipped:
             why = queues.why_skipped(self.queue, skipped)
             raise Error(
@@ -341,12 +365,18 @@ class Task(Generic[P]):
     def _signal(self, job: int | str | None, name: str, value: object, request_id: str | None) -> Steps[bool]:
         id, key = (None, self._stored(job)) if isinstance(job, str) else (job, None)
         body = to_text(write(value)[0]).encode(errors="backslashreplace")
-        session, scope = self._app.client._session, self._scope_to_find
-        return flows.send_signal(session, self.queue, id, name, body, key=key, key_scope=scope, request_id=request_id)
+        send = partial(flows.send_signal, self._app.client._session, self.queue, id, name, body, key=key)
+        scopes = yield from self._scopes(id, key, partial(Subscriber.to_change, one_job=True))
+        return (yield from in_first(scopes, lambda scope: send(key_scope=scope, request_id=request_id)))
 
     def _cancel(self, id: int | None, key: str | None, with_children: bool) -> Steps[int]:
-        session, key, scope = self._app.client._session, self._stored(key), self._scope_to_find
-        which, jobs = flows.which(id, key, scope), list[Item]()
+        key, cancelled = self._stored(key), 0
+        for scope in (yield from self._scopes(id, key, Subscriber.to_change)):
+            cancelled += yield from self._cancel_in(scope, id, key, with_children)
+        return cancelled
+
+    def _cancel_in(self, scope: str, id: int | None, key: str | None, with_children: bool) -> Steps[int]:
+        session, which, jobs = self._app.client._session, flows.which(id, key, scope), list[Item]()
         with contextlib.suppress(NotFound):
             if with_children:
                 return (yield from flows.cancel_flow(session, self.queue, **which))

@@ -1,0 +1,148 @@
+package ftqueue
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+
+	"ftqueue/api"
+)
+
+// A subscriber chooses the scopes of calls by key for a task with topics. A call takes one scope, but each event has its
+// topic's. An empty scope would reach the jobs of all other tasks too.
+type subscriber struct {
+	finder
+	key, own string
+}
+
+// subscriberOf is nil if one scope is enough.
+func (c *Client) subscriberOf(ctx context.Context, job JobRef) *subscriber {
+	if c.scopeOf(job) == "" || len(job.Topics) == 0 {
+		return nil
+	}
+	f := finder{ctx: ctx, client: c, spec: spec{defaults: NewJob{Queue: job.Queue}, topics: job.Topics}}
+	return &subscriber{f, shortened(job.Key), c.scopeOf(job)}
+}
+
+func (s *subscriber) sees(job api.Item) bool {
+	return inScope(job, s.own) || job.Topic != "" && s.matches(job.Topic)
+}
+
+func (s *subscriber) scopeOf(job api.Item) string {
+	if job.KeyScope == "" {
+		return s.own
+	}
+	return job.KeyScope
+}
+
+func isPattern(topic string) bool { return strings.HasSuffix(topic, "*") }
+
+func (s *subscriber) known() []string {
+	return append(slices.DeleteFunc(slices.Clone(s.topics), isPattern), s.own)
+}
+
+// unlessDenied is for changes, which need no permission read. But only the jobs can tell which topics a pattern has matched.
+func (s *subscriber) unlessDenied(scopes ...string) ([]string, error) {
+	switch {
+	case !errors.Is(s.err, ErrDenied):
+		return scopes, s.err
+	case slices.ContainsFunc(s.topics, isPattern):
+		return []string{""}, nil
+	}
+	return s.known(), nil
+}
+
+// toChange returns the scopes of its jobs. With oneJob, it returns only that of the job that is not dead.
+func (s *subscriber) toChange(oneJob bool) ([]string, error) {
+	jobs := where(s.all(s.defaults.Queue, s.key), s.sees)
+	if live := where(jobs, func(job api.Item) bool { return job.State != api.StateDead }); oneJob && len(live) > 0 {
+		if jobs = live; len(live) > 1 {
+			// The cluster then refuses the call as ambiguous.
+			return s.unlessDenied("")
+		}
+	}
+	if len(jobs) == 0 {
+		// A signal can still be the repeat of one that was sent with one of these scopes.
+		return s.unlessDenied(s.known()...)
+	}
+	var scopes []string
+	for _, job := range jobs {
+		if scope := s.scopeOf(job); !slices.Contains(scopes, scope) {
+			scopes = append(scopes, scope)
+		}
+	}
+	return s.unlessDenied(scopes...)
+}
+
+// toRead returns the scope of its newest job, also if only a dead letter or a result is left.
+func (s *subscriber) toRead() string {
+	newest := value(s.newest(s.defaults.Queue, s.key, s.sees))
+	if newest.ID != 0 && newest.State != api.StateDead {
+		return s.scopeOf(newest)
+	}
+	if letter := value(s.locateLetter(api.ItemFilter{Key: s.key}, s.sees)); value(letter.Source).ID > newest.ID {
+		newest = api.Item{ID: letter.Source.ID, KeyScope: letter.KeyScope}
+	}
+	if s.keepResult > 0 {
+		if link := value(s.newest(resultsOf(s.defaults.Queue), resultKey("key", s.key), s.ownsLink)); linkedID(link) > newest.ID {
+			newest = link
+		}
+	}
+	return s.scopeOf(newest)
+}
+
+// ownsLink can ask the result for its task, because a link has no topic, and another task's name can fit a pattern.
+func (s *subscriber) ownsLink(link api.Item) bool {
+	return link.KeyScope == "" || slices.Contains(s.known(), link.KeyScope) ||
+		value(s.kept("id", linkedID(link), "")).Headers[taskHeader] == s.defaults.Task
+}
+
+func linkedID(link api.Item) uint64 {
+	id, _ := strconv.ParseUint(string(link.Body), 10, 64)
+	return id
+}
+
+// newest searches only if another task has used the key since, because keys have an index.
+func (s *subscriber) newest(queue, key string, isOwn func(api.Item) bool) *api.Item {
+	if item := s.get(api.GetItemRequest{Queue: queue, Key: &key}); item == nil || isOwn(*item) {
+		return item
+	}
+	for _, item := range s.all(queue, key) {
+		if isOwn(item) {
+			return &item
+		}
+	}
+	return nil
+}
+
+// all returns the newest first.
+func (s *subscriber) all(queue, key string) (items []api.Item) {
+	request := api.FindItemsRequest{Queue: queue, Filter: &api.ItemFilter{Key: key}}
+	for more := s.err == nil; more; more = request.PageToken != "" {
+		page, err := s.client.API.FindItems(s.ctx, request)
+		items, request.PageToken, s.err = append(items, value(page).Items...), value(page).NextPageToken, unless(err, ErrNotFound)
+	}
+	slices.Reverse(items)
+	return items
+}
+
+// inScopes makes the call in each scope that has a job for it, or only in the first. It fails if none has.
+func inScopes(scopes []string, all bool, call func(scope string) error) (refusal error) {
+	found := false
+	for _, scope := range scopes {
+		switch err := call(scope); {
+		case err == nil && all:
+			found = true
+		case !errors.Is(err, ErrNotFound) && reason(err) != "JOB_DEAD":
+			return err
+		case reason(refusal) != "JOB_DEAD":
+			refusal = err
+		}
+	}
+	if found {
+		return nil
+	}
+	return refusal
+}
