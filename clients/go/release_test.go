@@ -88,6 +88,24 @@ func TestARollingDeployAnOldWorkerThatRestartsAndARollback(t *testing.T) {
 	})
 }
 
+func TestATopicThatIsRenamedWhileOldWorkersRunWarns(t *testing.T) {
+	inBubble(t, func(s *site, _ *proxy) {
+		warnings := func(name string) int {
+			next := s.release(name, paced)
+			defer next.start()()
+			time.Sleep(21 * time.Second)
+			return strings.Count(next.log.String(), "has lost a topic")
+		}
+		stop := s.release("one", limited).start()
+		s.equal(warnings("two"), 1)
+		time.Sleep(21 * time.Second)
+		s.equal(warnings("*"), 0)
+		time.Sleep(21 * time.Second)
+		stop()
+		s.equal(warnings("three"), 0)
+	})
+}
+
 func TestAnOlderReleaseTakesOverFromAKilledWorker(t *testing.T) {
 	inBubble(t, func(s *site, fake *proxy) {
 		var isKilled atomic.Bool

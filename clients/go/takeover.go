@@ -73,6 +73,12 @@ func (r *release) warnOfTwins(own note, staying []note) {
 	}
 }
 
+// isRenamed reports whether a queue gains a pattern in place of a lost one. A wider one loses no events.
+func isRenamed(lost string, before, now []string) bool {
+	wide := spec{topics: where(now, isPattern)}
+	return !wide.matches(lost) && slices.ContainsFunc(now, func(pattern string) bool { return !slices.Contains(before, pattern) })
+}
+
 func (r *release) noteOf(queue string) note {
 	return note{Queue: queue, Release: r.id, Schedules: r.scheduleNames(queue), Patterns: r.patterns(queue)}
 }
@@ -141,6 +147,11 @@ func (r *release) undo(ctx context.Context, own note, others, outdated []note, r
 				return err
 			}
 			tell(n, "unsubscribed from a topic that the app no longer handles", "pattern", pattern)
+			if what := [2]string{"rename", pattern}; r.isNews(n) && running[n.Release] && isRenamed(pattern, n.Patterns, own.Patterns) && !told[what] {
+				told[what] = true
+				log.Warn("the queue has lost a topic, and has gained another while older workers run. If that is a rename, "+
+					"the events that they still publish are lost: subscribe to both topics for one deploy", "pattern", pattern)
+			}
 		}
 	}
 	for _, n := range outdated {

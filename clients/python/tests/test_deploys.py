@@ -97,6 +97,29 @@ def test_each_deploy_says_once_what_it_has_deleted(client, caplog):
         assert caplog.text.count("deleted schedule 'daily'") == deploys
 
 
+@pytest.mark.parametrize(
+    ("before", "after", "old_runs", "warnings"),
+    [
+        (["a.old"], ["a.new"], True, 1),
+        (["a.old"], ["a.new"], False, 0),
+        (["a.old"], ["a.*"], True, 0),
+        (["a.old"], ["a.old", "a.new"], True, 0),
+        (["a.old", "a.new"], ["a.new"], True, 0),
+    ],
+)
+def test_a_topic_that_is_renamed_while_old_workers_run_warns(client, caplog, before, after, old_runs, warnings):
+    def worker(topics):
+        app = ftqueue.App(name="shop")
+        app.task(lambda job: None, name="notify", topics=topics)
+        return Worker(app)
+
+    back = worker(before)
+    if not old_runs:
+        back.leave()
+    worker(after).round()
+    assert caplog.text.count("has lost the topic 'a.old'") == warnings
+
+
 def test_a_release_holds_until_its_last_worker_is_gone(client):
     Worker(old()).leave()
     first, second = Worker(new()), Worker(new())

@@ -69,6 +69,22 @@ test("a deploy says once what it has deleted", async () => {
   assert.deepEqual(log.join().match(/deleted the \w+/g), ["deleted the schedule", "deleted the subscription"]);
 });
 
+test("a topic that is renamed while old workers run warns, unless the new pattern covers it", async () => {
+  for (const [version, oldRuns, warnings] of [
+    ["new", true, 1],
+    ["new", false, 0],
+    ["*", true, 0],
+  ] as const) {
+    const { release } = shop();
+    const stopOld = await release("old").start();
+    if (!oldRuns) await stopOld();
+    const { once, log } = release(version);
+    await once();
+    await stopOld();
+    assert.equal(log.filter((line) => line.includes("has lost the topic")).length, warnings);
+  }
+});
+
 test("settings return to their values from beneath an override, and the notes are those of Python", async () => {
   const { operator, name: queue, release, notes } = shop();
   const policy = { rate: { count: 9, period: 60_000, burst: 3 }, maxLeased: 4 };

@@ -12,6 +12,7 @@ import { type Declaration, declarationsOf, storeSchedule, subscriptionsOf } from
 import { oneLine } from "../tasks/items.js";
 import type { Registry } from "../tasks/registry.js";
 import { declaredValues } from "../tasks/settings.js";
+import { matches } from "../tasks/subscriber.js";
 import { MINUTE } from "../time.js";
 import { makeUp } from "./firings.js";
 import type { Missing } from "./missing.js";
@@ -246,6 +247,11 @@ export class Release {
         if (spared.includes(pattern)) continue;
         await app.client.call("Unsubscribe", { queue, pattern }).catch(ignore("NOT_FOUND"));
         if (news.some((note) => note.patterns.includes(pattern))) tell(`subscription ${pattern}`);
+        if (news.some((note) => running.has(note.release) && isRenamed(pattern, note.patterns, patterns))) {
+          const what = `${queue} has lost the topic ${pattern}, and has gained another while older workers run`;
+          const cure = "the events that they still publish are lost: subscribe to both topics for one deploy";
+          app.logger.warn(oneLine(`${what}. If that is a rename, ${cure}`));
+        }
       }
       for (const note of outdated) await register.restore(note);
     } catch (error) {
@@ -254,4 +260,10 @@ export class Release {
     }
     return [...others, ...outdated];
   }
+}
+
+/** Whether a queue gains a pattern in place of a lost one. A wider one loses no events. */
+function isRenamed(lost: string, before: string[], now: string[]): boolean {
+  const isCovered = now.some((it) => it.endsWith("*") && matches(it, lost));
+  return before.includes(lost) && !isCovered && now.some((it) => !before.includes(it));
 }

@@ -10,14 +10,15 @@ import contextlib
 import functools
 import logging
 import random
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from datetime import datetime, timedelta
+from typing import Any
 
 from .._plain import queues, topics
 from .._plain.session import Session
 from .._plain.steps import Steps, run_async
 from ..errors import Denied, Error, Full, InvalidRequest, NotFound, Unsupported
-from . import firings, undo
+from . import events, firings, undo
 from .declared import Declared, names_of
 from .missing import Missing
 from .orphans import Orphans
@@ -36,6 +37,10 @@ _LANGUAGE = "py-"
 _TWICE = (
     "queue %r also has the %s %r, from another release. If that task has moved to %r, its jobs are sent twice: "
     "keep the old queue in the app, with app.queue"
+)
+_RENAMED = (
+    "queue %r has lost the topic %r, and has gained another while older workers run. If that is a rename, "
+    "the events that they still publish are lost: subscribe to both topics for one deploy"
 )
 
 _Notes = dict[str, list[Note]]
@@ -243,8 +248,16 @@ class Release:
                 yield from topics.unsubscribe(session, queue, pattern)
                 if any(pattern in it.get("patterns", ()) for it in fresh):
                     log.info("unsubscribed queue %r from %r: app %r no longer handles it", queue, pattern, app)
+                if any(it["release"] in running and self._renames(queue, pattern, it) for it in fresh):
+                    log.warning(_RENAMED, queue, pattern)
             for note in outdated:
                 yield from undo.restore(session, note)
         except (Denied, InvalidRequest) as error:
             log.warning("queue %r can keep old schedules and settings: %s", queue, error)
         return others + outdated
+
+    def _renames(self, queue: str, lost: str, other: Mapping[str, Any]) -> bool:
+        """Whether the queue gains a pattern in place of one of another release. A wider one loses no events."""
+        before, now = other.get("patterns", ()), self._declared.patterns(queue)
+        is_covered = any(it.endswith("*") and events.matches(it, lost) for it in now)
+        return lost in before and not is_covered and any(it not in before for it in now)
