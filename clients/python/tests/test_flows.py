@@ -217,6 +217,35 @@ def test_a_step_can_be_tried_again_and_its_value_cannot_be_changed(ftqueue_fake,
     assert ftqueue_fake.sent(task)[0].progress == ftqueue.Progress(2, 2)
 
 
+@pytest.mark.parametrize(
+    ("reported", "saved"),
+    [
+        ((0.5, 1), (50, 100)),
+        ((0.29, 1.0), (29, 100)),
+        ((2.0, 4.0), (2, 4)),
+        ((150.5, 200), (150, 200)),
+        ((2.5, 0), (2, 0)),
+        ((-1, 5), (0, 5)),
+        ((2**63 + 1, 10**400), (2**63 + 1, 2**64 - 1)),
+        ((float("nan"), 1), (1, 9)),
+        ((1, float("inf")), (1, 9)),
+        ((1, None), (1, 9)),
+    ],
+)
+def test_no_report_of_progress_fails_a_job(ftqueue_fake, reported, saved):
+    app = ftqueue.App()
+
+    @app.task
+    def task(job):
+        job.progress(1, 9)
+        job.progress(*reported)
+        job.step("saves", int)
+
+    task.send()
+    ftqueue_fake.run(app)
+    assert ftqueue_fake.sent(task)[0].progress == ftqueue.Progress(*saved)
+
+
 def swallow(call, *arguments):
     with contextlib.suppress(BaseException):
         call(*arguments)

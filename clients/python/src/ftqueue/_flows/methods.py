@@ -1,6 +1,5 @@
 """The methods of `Job` that save: progress, steps, waits and children."""
 
-import operator
 from collections.abc import Awaitable, Callable
 from typing import Any, Literal, ParamSpec, TypeVar, Unpack, cast, overload
 
@@ -14,6 +13,18 @@ R = TypeVar("R")
 T = TypeVar("T")
 
 
+def _whole(done: float, total: float) -> Progress | None:
+    """It raises nothing, because a report must not fail its job."""
+    try:
+        counts = [int(done), int(total)]
+        if counts != [done, total] and 0 < total < 100:
+            # Without the addend, 0.29 of 1 would become 28 of 100.
+            counts = [int(float(done) * 100 / float(total) + 1e-9), 100]
+    except (TypeError, ValueError, ArithmeticError):
+        return None
+    return Progress(*(min(max(count, 0), (1 << 64) - 1) for count in counts))
+
+
 class FlowMethods:
     # Most jobs are in no flow, and never set these.
     _flow: FlowCalls | None = None
@@ -21,20 +32,14 @@ class FlowMethods:
     signal_sender = ""
     """The caller whose signal `wait_for` has last returned; empty without a callers file."""
 
-    def progress(self, done: int, total: int = 0) -> None:
+    def progress(self, done: float, total: float = 0) -> None:
         """Reports how far the job is, for `Task.status` and the web console. `total` is 0 if it is unknown.
 
         It returns at once, so call it as often as you like, also in asyncio. The latest numbers are saved once a second.
-
-        Raises:
-            TypeError: A number is not an integer.
-            ValueError: A number is negative, or has over 64 bits.
+        The cluster stores whole numbers, so 0.5 of 1 becomes 50 of 100. A report without finite numbers is ignored.
         """
-        done, total = operator.index(done), operator.index(total)
-        if not (0 <= done < 1 << 64 and 0 <= total < 1 << 64):
-            raise ValueError(f"progress cannot be {done} of {total}")
-        if self._new_flow:
-            self._calls().progress(Progress(done, total))
+        if self._new_flow and (progress := _whole(done, total)):
+            self._calls().progress(progress)
 
     def step(self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Calls the function and saves its value. Later runs of this job get that value without the call.
