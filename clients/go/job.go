@@ -45,7 +45,12 @@ func (j *Job) Client() *Client { return j.worker.client }
 
 // Logger returns the worker's logger, with the job's task, queue, id and attempt.
 func (j *Job) Logger() *slog.Logger {
-	return j.worker.config.Logger.With("task", j.Task, "queue", j.Queue, "id", j.ID, "attempt", j.attempt())
+	// The lines of a job's own code bypass the queue, so none is dropped.
+	return j.named(slog.New(j.worker.logs.handler))
+}
+
+func (j *Job) named(logger *slog.Logger) *slog.Logger {
+	return logger.With("task", j.Task, "queue", j.Queue, "id", j.ID, "attempt", j.attempt())
 }
 
 // attempt is Attempts, until the run finishes a step.

@@ -163,7 +163,8 @@ func (j *Job) judge(err error) api.ReleaseRequest {
 func (j *Job) log(level slog.Level, what string, details ...any) {
 	// The name of an unknown task comes from outside, and must not pose as another line.
 	task := strings.Trim(strconv.Quote(j.Task), `"`)
-	j.Logger().Log(context.Background(), level, fmt.Sprintf("task %s: job %d of %s, attempt %d: %s", task, j.ID, j.Queue, j.attempt(), what), details...)
+	message := fmt.Sprintf("task %s: job %d of %s, attempt %d: %s", task, j.ID, j.Queue, j.attempt(), what)
+	j.named(j.worker.config.Logger).Log(context.Background(), level, message, details...)
 }
 
 // abridged fits an error into 1,000 bytes. It cuts the middle, because a wrapped error ends with its cause.

@@ -31,7 +31,7 @@ type WorkerConfig struct {
 	MaxBackoff time.Duration
 	// Name is how operators see the worker: up to 100 bytes. Default: HOST:PID.
 	Name string
-	// Logger is slog.Default() by default.
+	// Logger is slog.Default() by default. If it blocks for 1 s, the worker goes on: 1,000 of its lines wait, and later ones are dropped.
 	Logger *slog.Logger
 	// Middleware wraps each attempt. The first one is outermost.
 	Middleware []Middleware
@@ -52,6 +52,8 @@ type Worker struct {
 	client   *Client
 	config   WorkerConfig
 	handlers map[string]*handler
+	// What config.Logger writes to.
+	logs *logQueue
 	// What it declares, by queue.
 	settings   map[string]settings
 	schedules  map[string][]api.Schedule
@@ -97,8 +99,10 @@ func NewWorker(client *Client, config WorkerConfig) *Worker {
 	host, _ := os.Hostname()
 	config.Name = cmp.Or(config.Name, fmt.Sprintf("%.80s:%d", host, os.Getpid()))
 	config.Concurrency, config.Logger = cmp.Or(config.Concurrency, 8), cmp.Or(config.Logger, slog.Default())
+	logs := &logQueue{handler: config.Logger.Handler()}
+	config.Logger = slog.New(queuedHandler{logs.handler, logs})
 	return &Worker{
-		client: client, config: config, handlers: map[string]*handler{}, blocked: map[string]int{}, changed: make(chan struct{}, 1),
+		client: client, config: config, logs: logs, handlers: map[string]*handler{}, blocked: map[string]int{}, changed: make(chan struct{}, 1),
 		settings: map[string]settings{}, schedules: map[string][]api.Schedule{}, withheld: map[string]bool{},
 		tracebacks: tracebacks{queues: map[string]*queueTracebacks{}, added: make(chan struct{}, 1)},
 		keeper:     keeper{leases: map[uint64]*lease{}, latest: map[api.JobID]*Job{}},
@@ -158,6 +162,7 @@ func (w *Worker) run(ctx context.Context, untilEmpty bool) error {
 	if err := w.checkName(); err != nil && !w.config.NoDeclare {
 		return err
 	}
+	defer w.logs.flush()
 	values := context.WithoutCancel(ctx)
 	working, abort := context.WithCancelCause(values)
 	defer abort(nil)
