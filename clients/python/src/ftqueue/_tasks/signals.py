@@ -1,7 +1,6 @@
 """How signals stop a worker."""
 
 import asyncio
-import contextlib
 import math
 import os
 import signal
@@ -9,7 +8,7 @@ import threading
 import time
 from collections.abc import Iterator
 
-from . import stop_signals
+from . import frozen, stop_signals
 from .worker import Worker
 
 # Seconds after a signal in which further ones do not count.
@@ -30,7 +29,7 @@ class Echoes:
         return True
 
 
-@contextlib.contextmanager
+@frozen.contextmanager
 def handle_signals(worker: Worker) -> Iterator[list[int]]:
     """The first SIGTERM or SIGINT lets the jobs finish, the second stops them, and the third ends the process.
 
