@@ -326,7 +326,7 @@ func readResults[R any](ctx context.Context, job *Job, reading, saved *entry, la
 				continue
 			}
 			var typed R
-			if err := json.Unmarshal(result.Value, &typed); err != nil {
+			if err := job.Client().unmarshal(result.Value, &typed); err != nil {
 				return counts, job.mismatch(ctx, "the result of child %s does not fit: %w", result.Child, err)
 			}
 			take(index, typed)

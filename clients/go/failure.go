@@ -3,7 +3,6 @@ package ftqueue
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 
@@ -47,9 +46,9 @@ func (t Task[A]) OnFailure(worker *Worker, function func(context.Context, *Job, 
 func argsOfDead[A any](job *Job) (none A, err error) {
 	var body struct{ Arguments A }
 	if job.Headers[batchHeader] != "" {
-		err = json.Unmarshal(job.Body, &body)
+		err = job.Client().unmarshal(job.Body, &body)
 	} else if len(bytes.TrimSpace(job.Body)) > 0 {
-		err = json.Unmarshal(job.Body, &body.Arguments)
+		err = job.Client().unmarshal(job.Body, &body.Arguments)
 	}
 	if err != nil {
 		return none, err

@@ -254,7 +254,7 @@ func (j *Job) setValue(e *entry, value any) (err error) {
 }
 
 func readValue[T any](ctx context.Context, job *Job, e *entry) (value T, err error) {
-	if err := json.Unmarshal(e.Value, &value); err != nil {
+	if err := job.Client().unmarshal(e.Value, &value); err != nil {
 		return value, job.mismatch(ctx, "code changed: the saved value of %s %q does not fit: %w", e.Call, e.Name, err)
 	}
 	return value, nil

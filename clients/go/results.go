@@ -142,7 +142,7 @@ func (t ResultTask[A, R]) wait(ctx context.Context, client *Client, id uint64, k
 			return none, ErrNoResult
 		case item.Queue != f.defaults.Queue:
 			var result struct{ Value R }
-			err := json.Unmarshal(item.Body, &result)
+			err := client.unmarshal(item.Body, &result)
 			return result.Value, err
 		case item.State == api.StateDead:
 			return none, &JobFailedError{*item}

@@ -198,7 +198,11 @@ func (j *Job) decode(body []byte, args any) error {
 	if j.Topic == "" {
 		decoder.DisallowUnknownFields()
 	}
-	if err := decoder.Decode(args); err != nil {
+	decode := (*json.Decoder).Decode
+	if j.Client().keepsIntegers(body) {
+		decode = decodeExactly
+	}
+	if err := decode(decoder, args); err != nil {
 		return j.unfit(fmt.Errorf("its arguments do not fit: %w", err))
 	}
 	return nil
