@@ -8,7 +8,7 @@ use crate::core::jobs::queue::items::ready_list::NO_PLACE;
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::Name;
 use crate::model::operation::work::filter::{Death, Filter};
-use crate::model::operation::work::limits::MAX_ANSWER;
+use crate::model::operation::work::limits::{MAX_ANSWER, MAX_TOUCHED};
 use crate::model::operation::work::{Item, Link, State};
 
 /// How many blocked groups of a queue are compared.
@@ -29,6 +29,15 @@ impl StoredQueue {
     fn has_task(&self, item: &Item, filter: &Filter) -> Option<bool> {
         let Some(wanted) = &filter.task else { return Some(true) };
         self.ready().tasks.has((item.id, &item.content), wanted.as_bytes())
+    }
+
+    /// The ids above `after` of all items with the filter's key, in order. None if it has no key, or too many items have that.
+    fn holders_after(&self, after: u64, filter: &Filter) -> Option<Vec<u64>> {
+        let key = filter.key.as_deref().filter(|it| !it.is_empty())?;
+        let mut ids = Some(self.with_key(key)).filter(|it| it.len() < MAX_TOUCHED)?;
+        ids.retain(|id| *id > after);
+        ids.sort_unstable();
+        Some(ids)
     }
 
     /// Among the first blocked groups, the one whose items have waited longest.
@@ -58,7 +67,10 @@ impl Queues {
         with_bodies: bool,
     ) -> Option<(Vec<Item>, Option<u64>)> {
         let queue = self.named(name)?;
-        let (ids, looked_through) = queue.ids_after(after, filter.states.single());
+        let (ids, looked_through) = match queue.holders_after(after, filter) {
+            Some(ids) => (ids, None),
+            None => queue.ids_after(after, filter.states.single()),
+        };
         let parent = filter
             .parent
             .as_ref()

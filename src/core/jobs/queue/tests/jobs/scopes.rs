@@ -2,6 +2,7 @@
 
 use super::lean::*;
 use super::*;
+use crate::model::operation::work::filter::Filter;
 use crate::model::types::Level;
 
 /// It has no scope if that is empty.
@@ -69,4 +70,20 @@ fn a_send_that_is_repeated_with_a_scope_counts_once() {
         queues.apply(&Operation::new(JobOp::Push { queue: "q".into(), items }, name)).duplicate
     });
     assert_eq!(duplicates, [false, true]);
+}
+
+#[test]
+fn a_search_by_key_finds_all_scopes_at_once_behind_a_backlog() {
+    let queues = &mut lean_at(Level::SIGNALS, 1 << 30);
+    let mut ids = push_with(queues, "q", &[keyed("")]);
+    assert_eq!(fail_each(queues, "q", Released::Dead, 9), 1);
+    for _ in 0..30 {
+        push_with(queues, "q", &vec![ItemOptions::default(); 100]);
+    }
+    ids.extend(push_with(queues, "q", &[keyed("a"), keyed("b")]));
+    let filter = Filter { key: Some("k".into()), ..Filter::default() };
+    for (after, expected) in [(0, &ids[..]), (ids[1], &ids[2..])] {
+        let (items, next) = queues.find_items(&"q".into(), &filter, after, false).unwrap();
+        assert_eq!((&*Vec::from_iter(items.iter().map(|it| it.id)), next), (expected, None));
+    }
 }
