@@ -9,7 +9,7 @@ from typing import Any, NoReturn
 
 from .._plain import items
 from .._plain.steps import Steps, run, run_async
-from .._tasks import frozen, outcome
+from .._tasks import outcome
 from .._tasks.arguments import ReturnCodec
 from .._tasks.causes import leaves
 from .._tasks.job import FlowError, Job, JobStopped, Snooze
@@ -116,7 +116,7 @@ class Flow:
     def _codec(self, function: Callable[..., object]) -> ReturnCodec:
         return ReturnCodec(function, self._task.name, strict=self._task._strict)
 
-    @frozen.contextmanager
+    @contextlib.contextmanager
     def _calling(self, call: str, name: str) -> Iterator[Entry]:
         if isinstance(self._verdict, Exception) and not isinstance(self._verdict, Snooze):
             message = "%r cannot run %s, because it has failed: react to that with the task's on_failure"
@@ -171,7 +171,7 @@ class Flow:
             f"catch the error inside {where}, or react to the job's death with the task's on_failure"
         )
 
-    @frozen.contextmanager
+    @contextlib.contextmanager
     def _without_follow_ups(self, entry: Entry) -> Iterator[None]:
         before = self._job._follow_up_bytes
         yield

@@ -20,7 +20,6 @@ from .._flows.attempt import check_queues, conclude, gather, is_in_flow, leave
 from .._flows.parent import Parent
 from .._flows.values import BATCH
 from .._plain.steps import Steps, run, run_async
-from . import frozen
 from .causes import leaves, longest_retry, only_retries
 from .exits import exit_if_forked
 from .hooks import around_job, follow_up_event, has_hooks
@@ -65,7 +64,7 @@ class Call:
             if rest:
                 return await asyncio.create_task(self._finish(*rest), context=context)
         except BaseException as error:  # noqa: BLE001 - not even sys.exit in a job may end the worker
-            return frozen.original(error)
+            return error
         return None
 
     def lent_threads(self) -> set[threading.Thread]:
@@ -118,7 +117,7 @@ class Call:
                 task._returned(job, result)
         return None
 
-    @frozen.contextmanager
+    @contextlib.contextmanager
     def _around_function(self) -> Iterator[tuple[dict[str, Any], batch.Batch | None]]:
         """Gives the arguments, and decides what the hooks see of the function's end."""
         task, job = self.task, self.job
@@ -157,7 +156,7 @@ class Call:
                 else:
                     self.task._returned(self.job, result)
         except BaseException as error:  # noqa: BLE001 - SystemExit would leave an asyncio task and end the event loop
-            return frozen.original(error)
+            return error
         return None
 
 

@@ -7,7 +7,6 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
 
 from ..values import NewItem
-from . import frozen
 from .job import Job
 from .limits import has_room
 
@@ -90,7 +89,7 @@ def remove_hook(hook: Hook) -> None:
         _of_process.remove(hook)
 
 
-@frozen.contextmanager
+@contextlib.contextmanager
 def around_send(of_app: Sequence[Hook], send: Send, request_id: str | None = None) -> Iterator[list[NewItem]]:
     """Gives the items with the hooks' headers."""
     with _nested(hook.around_send(send) for hook in [*_of_process, *of_app]):
@@ -124,7 +123,7 @@ def _with_headers(item: NewItem, added: Mapping[str, str]) -> NewItem:
     return item if headers is item.headers else dataclasses.replace(item, headers=headers)
 
 
-@frozen.contextmanager
+@contextlib.contextmanager
 def _nested(managers: Iterable[AbstractContextManager[object]]) -> Iterator[None]:
     with contextlib.ExitStack() as stack:
         for manager in managers:
@@ -132,7 +131,7 @@ def _nested(managers: Iterable[AbstractContextManager[object]]) -> Iterator[None
         yield
 
 
-@frozen.contextmanager
+@contextlib.contextmanager
 def _never_suppressing(manager: AbstractContextManager[object]) -> Iterator[None]:
     raised: BaseException | None = None
     with manager:

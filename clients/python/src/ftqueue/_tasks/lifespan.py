@@ -7,7 +7,6 @@ import logging
 import re
 from collections.abc import AsyncIterator, Callable
 
-from . import frozen
 from .threads import Threads
 
 log = logging.getLogger("ftqueue")
@@ -26,7 +25,7 @@ class Lifespan:
         self.starts: list[Callable[[], object]] = []
         self.stops: list[Callable[[], object]] = []
 
-    @frozen.asynccontextmanager
+    @contextlib.asynccontextmanager
     async def running(self, runner: Threads | None = None) -> AsyncIterator[None]:
         # One thread runs all plain hooks, because some helpers must be closed by the thread that has opened them.
         with contextlib.closing(runner or Threads()) as thread:

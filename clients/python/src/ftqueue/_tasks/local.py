@@ -9,7 +9,7 @@ from typing import Any
 
 from ..errors import Error
 from ..values import Item
-from . import frozen, outcome, remains
+from . import outcome, remains
 from .call import Call
 from .causes import free_frames, only_retries
 from .host import GRACE
@@ -250,7 +250,7 @@ class Local:
 
     def _raised(self, job: Job, error: BaseException, cure: str = "", *, after_signal: bool = False) -> GiveBack:
         if cure:
-            frozen.add_note(error, cure)
+            error.add_note(cure)
         back = outcome.raised(job, error, after_signal=after_signal)
         if cure:
             back = dataclasses.replace(back, error=f"{back.error}. {cure}")

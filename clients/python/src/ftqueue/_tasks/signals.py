@@ -1,6 +1,7 @@
 """How signals stop a worker."""
 
 import asyncio
+import contextlib
 import math
 import os
 import signal
@@ -8,7 +9,7 @@ import threading
 import time
 from collections.abc import Iterator
 
-from . import frozen, stop_signals
+from . import stop_signals
 from .worker import Worker
 
 # Seconds after a signal in which further ones do not count.
@@ -29,7 +30,7 @@ class Echoes:
         return True
 
 
-@frozen.contextmanager
+@contextlib.contextmanager
 def handle_signals(worker: Worker) -> Iterator[list[int]]:
     """The first SIGTERM or SIGINT lets the jobs finish, the second stops them, and the third ends the process.
 

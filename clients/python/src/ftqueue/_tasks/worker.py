@@ -18,7 +18,7 @@ from ..client import AsyncClient, Client
 from ..errors import Error
 from ..leases import LeaseKeeper
 from ..values import Item, Seconds
-from . import frozen, start
+from . import start
 from .declared import Declared
 from .health import serve_health
 from .host import GRACE, Host
@@ -426,7 +426,7 @@ class Worker:
 
     def _job_failed(self, job: Job, error: BaseException) -> None:
         if self._options.get("raise_errors") and self._first_error is None:
-            frozen.add_note(error, f"in {job!r}")
+            error.add_note(f"in {job!r}")
             self._first_error = error
             self.drain()
 
