@@ -74,7 +74,8 @@ func (s *tokenSource) read(config *Config) (string, error) {
 		return "", err
 	case !s.hasWarned:
 		s.hasWarned = true
-		slog.Warn("ftqueue: cannot use the token file, so the last good token stays in use", "error", err)
+		// A blocked log must not hold up every new connection.
+		go slog.Warn("ftqueue: cannot use the token file, so the last good token stays in use", "error", err)
 	}
 	return s.last, nil
 }
