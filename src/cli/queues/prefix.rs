@@ -162,7 +162,7 @@ impl Prefix {
 enum Action {
     Pause,
     Resume,
-    ClearPause,
+    ClearPause { is_named: bool },
     Delete,
 }
 
@@ -171,7 +171,7 @@ impl Action {
     fn words(self) -> [&'static str; 2] {
         match self {
             Self::Pause => ["pause", "paused"],
-            Self::Resume | Self::ClearPause => ["resume", "resumed"],
+            Self::Resume | Self::ClearPause { .. } => ["resume", "resumed"],
             Self::Delete => ["delete", "deleted"],
         }
     }
@@ -180,13 +180,13 @@ impl Action {
     async fn call(self, client: Client, (queue, held): Found) -> Result<Option<u64>, CallError> {
         if self == Self::Delete {
             client.delete_queue(&queue).await?;
-        } else if self == Self::ClearPause {
-            let update = QueueUpdate::default().must_exist(true);
-            if client.get_queue(&queue).await?.answer.annotations().contains_key(PAUSED_BEFORE) {
-                client.update_queue(&queue, update.remove_annotation(PAUSED_BEFORE)).await?;
+        } else if let Self::ClearPause { is_named } = self {
+            let is_marked = |it: QueueInfo| it.annotations().contains_key(PAUSED_BEFORE);
+            if !is_named && is_marked(client.get_queue(&queue).await?.answer) {
                 return Ok(None);
             }
-            client.update_queue(&queue, update.clear_override(PAUSED)).await?;
+            let update = QueueUpdate::default().clear_override(PAUSED).must_exist(true);
+            client.update_queue(&queue, update.remove_annotation(PAUSED_BEFORE)).await?;
         } else {
             // Somebody can have deleted the queue since it was listed.
             let update = QueueUpdate::default().paused(self == Self::Pause).must_exist(true);
@@ -212,7 +212,7 @@ pub(super) async fn set_paused(caller: &Caller, prefix: &Prefix, paused: bool) -
 }
 
 /// Runs `resume --restored`: clears each override that pauses a queue. The queue then is as the backup had it.
-/// An override that the backup had only loses its mark, so a second run clears it.
+/// An override that the backup had stays, unless its queue is named.
 pub(super) async fn resume_restored(target: &TargetArguments) -> io::Result<Exit> {
     let (caller, name, prefix) = (target.caller(), target.name.as_deref(), &target.queue_prefix);
     let start = name.or_else(|| prefix.as_ref().map(|it| &*it.start)).unwrap_or_default();
@@ -243,7 +243,7 @@ pub(super) async fn resume_restored(target: &TargetArguments) -> io::Result<Exit
         return nothing_found(&caller, "no such queue is paused by a restore");
     }
     let Changed { count, hidden, failure, .. } =
-        call_each(&caller, Action::ClearPause, found).await;
+        call_each(&caller, Action::ClearPause { is_named: name.is_some() }, found).await;
     if let Some(error) = failure {
         // Another run finds those that are left.
         return caller.failed("resume", &error);
@@ -252,7 +252,7 @@ pub(super) async fn resume_restored(target: &TargetArguments) -> io::Result<Exit
     let resumed = count.saturating_sub(still_paused.len());
     for queue in hidden {
         caller.hint(&format!(
-            "an override had paused {} before the restore: `ftqueue resume {} --restored` now ends that too",
+            "an override had paused {} before the restore: `ftqueue resume {} --restored` ends that",
             named(&queue),
             quoted_visibly(&queue)
         ));

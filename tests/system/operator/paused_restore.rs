@@ -95,6 +95,7 @@ async fn nothing_runs_until_the_operator_resumes_and_earlier_pauses_stay() {
         json!({ "resumed_queues": 2, "still_paused": ["held", "kept", "overridden"] })
     );
     set_paused(&new, "overridden", false, false).await;
+    assert!(done(&new, "resume --restored").err.contains("`ftqueue resume overridden --restored`"));
     assert_eq!(delivering(), ["sms", "ticks"]);
     assert_eq!(done(&new, "resume --restored overridden").out, "resumed 1 queue\n");
     assert!(delivers(&"overridden"));
