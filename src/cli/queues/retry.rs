@@ -86,7 +86,7 @@ pub(super) fn tell_of_skipped(client: &Client) {
     if let count @ 1.. = client.skipped_retries() {
         tell(&format!(
             "left out {} whose key another job has used since: a retry would do that work twice\n\
-             if it is a child, its parents stay dead too, and `ftqueue peek QUEUE --state dead` shows it with its key\n\
+             if it is a child, its parents stay dead too: `ftqueue retry QUEUE ID` revives one that can do without it\n\
              to run one anyway, free its key with `ftqueue key QUEUE KEY --free`, and let other jobs with that key end or purge them",
             jobs(count)
         ));

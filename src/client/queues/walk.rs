@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::ItemState::{Dead, Delayed, Leased, Ready};
-use super::{Change, Children, Filter, FlowChange, JobId, Selection};
+use super::{Change, Children, Filter, FlowChange, Job, JobId, Selection};
 use crate::client::{CallError, Client};
 
 const PAGE: u32 = 1_000;
@@ -93,10 +93,9 @@ impl Client {
             self.change_found(Change::Retry, &found, &mut counts, &mut progress).await?;
             doomed.clear();
             if self.skipped_retries() > skipped_before {
-                for parent in parents {
-                    if self.sum_of([parent]).await?.dead > 0 {
-                        doomed.insert(parent.clone());
-                    }
+                for (queue, _) in &found {
+                    let note = |job: &Job| doomed.extend(job.parent().cloned());
+                    self.visit_children(queue, parents, dead, note).await?;
                 }
             }
         }
@@ -165,7 +164,7 @@ impl Client {
         parents: &Level,
         filter: &Filter,
     ) -> Result<Vec<Selection>, CallError> {
-        let (mut found, mut next) = (Vec::new(), None);
+        let mut found = Vec::new();
         if parents.len() <= FEW {
             for parent in parents {
                 found.push(
@@ -175,25 +174,32 @@ impl Client {
             }
             return Ok(found);
         }
+        let mut ids = Vec::new();
+        self.visit_children(queue, parents, filter, |job| ids.push(job.id)).await?;
+        Ok(vec![ids.into_iter().collect()])
+    }
+
+    async fn visit_children(
+        &self,
+        queue: &str,
+        parents: &Level,
+        filter: &Filter,
+        mut visit: impl FnMut(&Job),
+    ) -> Result<(), CallError> {
+        let (is_child, mut next) =
+            (|job: &&Job| job.parent().is_some_and(|it| parents.contains(it)), None);
         loop {
             let page = self.find_jobs(queue, filter, PAGE, next.as_deref()).await?.answer;
-            let children = page
-                .entries
-                .iter()
-                .filter(|job| job.parent().is_some_and(|it| parents.contains(it)));
-            found.push(children.map(|job| job.id).collect());
+            page.entries.iter().filter(is_child).for_each(&mut visit);
             next = page.next;
             if next.is_none() {
-                return Ok(found);
+                return Ok(());
             }
         }
     }
 
     /// The children of all these jobs that are not done.
-    async fn sum_of(
-        &self,
-        parents: impl IntoIterator<Item = &JobId>,
-    ) -> Result<Children, CallError> {
+    async fn sum_of(&self, parents: &Level) -> Result<Children, CallError> {
         let mut sum = Children::default();
         for JobId { queue, id } in parents {
             let children = match self.get_job(queue, *id).await {

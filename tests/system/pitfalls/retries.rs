@@ -159,18 +159,20 @@ async fn a_child_that_stays_dead_for_its_key_keeps_its_parents_dead() {
             ["q", "parts", "leaves"].map(|queue| bodies(&cluster, &format!("{queue} --state dead")))
         };
         quietly(&cluster, &["set leaves --create --keep-keys 1d", "send q root"]);
-        let root = branch(&client, "q", "parts", &["middle"], false).await;
+        let root = branch(&client, "q", "parts", &["middle", "aside"], false).await;
         let leaves = [NewJob::new("keyed").key("7"), NewJob::new("plain")];
         let middle = take(&client, "parts", "w", 1).await[0].lease;
         client.save(Save::new(middle, 1).children("leaves", leaves)).await.unwrap();
-        bury(&client, "leaves", 2, "no").await;
+        let aside = branch(&client, "parts", "leaves", &["other"], false).await;
+        bury(&client, "leaves", 3, "no").await;
+        kill(aside).await;
         kill(middle).await;
         kill(root).await;
         quietly(&cluster, &["send leaves again --key 7"]);
 
         tells(&cluster, retry, 0, &["left out 1 job whose key", "its parents stay dead"]);
         assert_eq!(dead(), [json!(["root"]), json!(["middle"]), json!(["keyed"])], "{retry}");
-        quietly(&cluster, &["cancel leaves 3", retry]);
+        quietly(&cluster, &["cancel leaves 4", retry]);
         assert_eq!(dead(), [json!([]), json!([]), json!(["again"])], "{retry}");
     }
 }

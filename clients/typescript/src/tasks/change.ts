@@ -67,7 +67,8 @@ async function idsOf(client: Caller, { queue, id, key, keyScope }: Target): Prom
 }
 
 function keyUsed(queue: string, skipped: number, changed: number): CallError {
-  const cure = "so do their parents; to retry them anyway, free their own keys with `ftqueue key QUEUE KEY --free`";
+  const cure =
+    "so do their parents, unless you retry those alone; to retry them anyway, free their keys with `ftqueue key QUEUE KEY --free`";
   const message = `${skipped} jobs of this retry in ${queue} stay dead, because other jobs have used their keys since: ${cure}`;
   return new CallError(message, "FAILED_PRECONDITION", "KEY_USED", changed ? "unknown" : "executed");
 }

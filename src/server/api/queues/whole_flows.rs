@@ -34,7 +34,7 @@ enum Pass {
     Retry,
     /// Removes all, children first.
     Remove,
-    /// The rest of a retry, once a job stays dead for its key. Parents stay too, or they would only fire their handlers again.
+    /// The rest of a retry, once a job stays dead for its key. Its parents stay too, or they would only fire their handlers again.
     Leaves,
 }
 

@@ -153,8 +153,8 @@ def remove_items(
 def why_skipped(queue: str, count: int) -> str:
     return (
         f"{count} job(s) of queue {queue!r} or of their flows stay dead, because other jobs have used their keys "
-        "since. So do their parents. To retry one anyway, free its own key with `ftqueue key QUEUE KEY --free`, and "
-        "let other jobs with that key end or purge them"
+        "since. So do their parents, unless you retry those alone. To retry one anyway, free its own key with "
+        "`ftqueue key QUEUE KEY --free`, and let other jobs with that key end or purge them"
     )
 
 

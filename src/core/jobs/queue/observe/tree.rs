@@ -1,5 +1,7 @@
 //! A job's descendants, at a cost that follows the flow and not its queues. Each function takes a bounded time.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use crate::core::jobs::queue::items::item_record::ItemRecord;
 use crate::core::jobs::queue::items::scopes::Key;
 use crate::core::jobs::queue::state::Queues;
@@ -136,18 +138,28 @@ impl Queues {
         })
     }
 
-    /// Takes the parents out of a retry's slice, if it `must` or if one of its jobs is a duplicate. Gives whether it did.
-    /// Duplicates stay in it, so that the retry counts them.
-    pub(crate) fn spare_parents(&self, slice: &mut Slice, must: bool) -> bool {
+    /// Takes the ancestors of duplicates out of a retry's slice, and gives whether the flow has any duplicate. If an earlier slice
+    /// `had_one`, it takes out all parents, because a walk does not remember where that was. Duplicates stay, so that the retry counts them.
+    pub(crate) fn spare_parents(&self, slice: &mut Slice, had_one: bool) -> bool {
         let link = |name: &Name, id: u64| Some(Link { queue: self.id_of(name)?, id });
-        let is_duplicate = |job: Link| !self.dead_duplicates(job.queue, &[job.id]).is_empty();
-        let spares = must
-            || slice.jobs.iter().any(|(_, name, id)| link(name, *id).is_some_and(is_duplicate));
-        if spares {
-            let goes = |job: Link| self.children_of(job).is_none() || is_duplicate(job);
-            slice.jobs.retain(|(_, name, id)| link(name, *id).is_some_and(goes));
+        let mut by_queue = BTreeMap::<_, Vec<u64>>::new();
+        for job in slice.jobs.iter().filter_map(|(_, name, id)| link(name, *id)) {
+            by_queue.entry(job.queue).or_default().push(job.id);
         }
-        spares
+        let (mut duplicates, mut above) = (BTreeSet::new(), BTreeSet::new());
+        for (queue, ids) in by_queue {
+            for job in self.dead_duplicates(queue, &ids).into_iter().map(|id| Link { queue, id }) {
+                let record = self.record_of(job);
+                above.extend(record.iter().flat_map(|it| self.ancestors(it)).map(|(it, _)| it));
+                duplicates.insert(job);
+            }
+        }
+        let is_spared =
+            |job: &Link| above.contains(job) || had_one && self.children_of(*job).is_some();
+        slice.jobs.retain(|(_, name, id)| {
+            link(name, *id).is_some_and(|job| duplicates.contains(&job) || !is_spared(&job))
+        });
+        had_one || !duplicates.is_empty()
     }
 
     /// Whether a further restart would change such a job.

@@ -95,7 +95,7 @@ impl Queues {
     }
 
     /// A job's nearest ancestors, its parent first.
-    pub(super) fn ancestors(
+    pub(in crate::core::jobs::queue) fn ancestors(
         &self,
         record: &ItemRecord,
     ) -> impl Iterator<Item = (Link, Cow<'_, ItemRecord>)> {

@@ -17,7 +17,7 @@ use crate::model::operation::work::{Content, JobReply, Link, ResultPage, Whose};
 pub(super) type NewResults<'a> = BTreeMap<Link, Vec<(&'a Content, Content)>>;
 
 impl Queues {
-    pub(super) fn record_of(&self, job: Link) -> Option<Cow<'_, ItemRecord>> {
+    pub(in crate::core::jobs::queue) fn record_of(&self, job: Link) -> Option<Cow<'_, ItemRecord>> {
         self.queues.get(&job.queue)?.record(job.id)
     }
 
