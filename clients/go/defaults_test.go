@@ -104,6 +104,19 @@ func TestASubscriberChangesOnlyItsOwnJobs(t *testing.T) {
 	})
 }
 
+func TestARepeatedSignalOfASubscriberCountsOnce(t *testing.T) {
+	withPatterns(t, func(s *site, pattern string) {
+		index, bill, publish := s.subscriber(pattern)
+		publish("7", 3)
+		for range 2 {
+			must(amount.Send(s.ctx, s.client, index.ByKey("7"), 1, ftqueue.IdempotencyKey(s.queue)))
+			s.drain()
+		}
+		s.send(bill, 1, seven)
+		s.is(failure(amount.Send(s.ctx, s.client, index.ByKey("7"), 1, ftqueue.IdempotencyKey("other"))), ftqueue.ErrNotFound)
+	})
+}
+
 func TestASubscriberReadsOnlyItsOwnJobs(t *testing.T) {
 	withPatterns(t, func(s *site, pattern string) {
 		index, bill, publish := s.subscriber(pattern)

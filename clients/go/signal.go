@@ -51,7 +51,12 @@ func (s Signal[T]) Send(ctx context.Context, client *Client, job JobRef, value T
 	if request.ID, request.Key, err = job.target(); err != nil {
 		return false, err
 	}
-	scopes, err := client.scopesToChange(ctx, job, true)
+	var scopes []string
+	if subscriber := client.subscriberOf(ctx, job); subscriber != nil && given.once != "" {
+		scopes, err = subscriber.toRepeat()
+	} else {
+		scopes, err = client.scopesToChange(ctx, job, true)
+	}
 	if err != nil {
 		return false, err
 	}

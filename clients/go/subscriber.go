@@ -64,8 +64,7 @@ func (s *subscriber) toChange(oneJob bool) ([]string, error) {
 		}
 	}
 	if len(jobs) == 0 {
-		// A signal can still be the repeat of one that was sent with one of these scopes.
-		return s.unlessDenied(s.known()...)
+		return s.unlessDenied(s.own)
 	}
 	var scopes []string
 	for _, job := range jobs {
@@ -74,6 +73,19 @@ func (s *subscriber) toChange(oneJob bool) ([]string, error) {
 		}
 	}
 	return s.unlessDenied(scopes...)
+}
+
+// toRepeat is for a signal with an idempotency key, which counts only within a scope. So it names none, unless the signal
+// could only go astray.
+func (s *subscriber) toRepeat() ([]string, error) {
+	live := where(s.all(s.defaults.Queue, s.key), func(job api.Item) bool { return job.State != api.StateDead })
+	switch {
+	case s.err != nil && !errors.Is(s.err, ErrDenied):
+		return nil, s.err
+	case len(live) > 0 && !slices.ContainsFunc(live, s.sees):
+		return []string{s.own}, nil
+	}
+	return []string{""}, nil
 }
 
 // toRead returns the scope of its newest job, also if only a dead letter or a result is left.

@@ -118,6 +118,23 @@ def test_a_subscriber_changes_only_its_own_jobs(fake_or_shared, topics):
         index.retry(key="8")
 
 
+@pytest.mark.parametrize("topics", [["doc.new", "doc.edited"], "doc.*"])
+def test_a_repeated_signal_of_a_subscriber_counts_once_whatever_its_topic(fake_or_shared, topics):
+    app, index, bill = subscriber(topics)
+    app.declare()
+    app.publish("doc.new", key="7")
+    index.signal("7", "go", request_id="hook")
+    fake_or_shared.run(app)
+    index.signal("7", "go", request_id="hook")
+    app.publish("doc.edited", key="7")
+    index.signal("7", "go", request_id="hook")
+    assert app.client.get_item("default", key="7").saved is None
+    fake_or_shared.run(app)
+    bill.send()
+    with pytest.raises(ftqueue.NotFound):
+        index.signal("7", "go", request_id="other")
+
+
 @pytest.mark.parametrize("topics", ["doc.new", "doc.*"])
 @pytest.mark.parametrize("settings", [{}, {"dead_queue": "failed"}])
 def test_a_subscriber_reads_only_its_own_jobs(fake_or_shared, topics, settings):

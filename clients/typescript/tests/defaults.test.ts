@@ -64,6 +64,16 @@ for (const pattern of ["new", "*"]) {
     assert.equal((await bill.status(SEVEN)).state, "ready");
   });
 
+  onBoth(`a repeated signal of a subscriber of ${pattern} counts once`, async (app, run) => {
+    const { index, bill, publish } = await subscriber(app);
+    await publish("7");
+    await index.signal(SEVEN, "go", 1, { idempotencyKey: "hook" });
+    await run();
+    assert.equal(await index.signal(SEVEN, "go", 1, { idempotencyKey: "hook" }), false);
+    await bill.send({});
+    await assert.rejects(index.signal(SEVEN, "go", 1, { idempotencyKey: "other" }), { code: "NOT_FOUND" });
+  });
+
   onBoth(`a subscriber of ${pattern} reads only its own jobs`, async (app, run) => {
     const { index, bill, publish } = await subscriber(app);
     await Promise.all([publish("7", true), publish("8")]);

@@ -56,8 +56,14 @@ export class Subscriber {
     const live = oneJob ? jobs.filter((it) => it.state !== "STATE_DEAD") : [];
     // The cluster then refuses the call as ambiguous.
     if (live.length > 1) return [undefined];
-    // Without a job, a signal can still be the repeat of one that was sent with one of these scopes.
-    return jobs.length ? [...new Set((live.length ? live : jobs).map((it) => it.keyScope || this.#own))] : this.#known;
+    return jobs.length ? [...new Set((live.length ? live : jobs).map((it) => it.keyScope || this.#own))] : [this.#own];
+  }
+
+  /** An idempotency key counts only within a scope. So such a signal names none, unless it could only go astray. */
+  async toRepeat(key: string): Promise<(string | undefined)[]> {
+    const jobs = await this.#all(this.queue, key).catch(ignore("PERMISSION_DENIED"));
+    const live = jobs?.filter((it) => it.state !== "STATE_DEAD") ?? [];
+    return [live.length && !live.some((it) => this.#sees(it)) ? this.#own : undefined];
   }
 
   /** A change needs no permission `read`. But only the jobs can tell which topics a pattern has matched. */

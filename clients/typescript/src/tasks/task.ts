@@ -233,7 +233,8 @@ export class Task<A extends object, R = void> {
     const typed = asSignal(signal);
     const oneTimeName = Buffer.byteLength(idempotencyKey) > 64 ? sha256(idempotencyKey) : idempotencyKey;
     const fields = { name: typed.name, body: bodyOf(typed, value), oneTimeName };
-    const targets = await this.#targets(queue, job, (subscriber, key) => subscriber.toChange(key, true), limits.signal);
+    const look = (it: Subscriber, key: string) => (options.idempotencyKey ? it.toRepeat(key) : it.toChange(key, true));
+    const targets = await this.#targets(queue, job, look, limits.signal);
     return (await inScopes(targets, (it) => this.#app.client.call("SendSignal", { ...it, ...fields }, limits)))[0].endedWait;
   }
 

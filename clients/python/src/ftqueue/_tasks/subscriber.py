@@ -53,8 +53,15 @@ class Subscriber:
                 # The cluster then refuses the call as ambiguous.
                 return [""]
             jobs = live
-        # Without a job, a signal can still be the repeat of one that was sent with one of these scopes.
-        return list(dict.fromkeys(job.key_scope or self.own for job in jobs)) or self._known()
+        return list(dict.fromkeys(job.key_scope or self.own for job in jobs)) or [self.own]
+
+    def to_repeat(self, key: str) -> Steps[list[str]]:
+        """An idempotency key counts only within a scope. So such a signal names none, unless it could only go astray."""
+        with contextlib.suppress(Denied, Unsupported):
+            live = [job for job in (yield from self._all(self.queue, key)) if job.state != "dead"]
+            if live and not any(self._sees(job) for job in live):
+                return [self.own]
+        return [""]
 
     def _known(self) -> list[str]:
         return list(dict.fromkeys([*(it for it in self.patterns if not it.endswith("*")), self.own]))

@@ -366,7 +366,8 @@ class Task(Generic[P]):
         id, key = (None, self._stored(job)) if isinstance(job, str) else (job, None)
         body = to_text(write(value)[0]).encode(errors="backslashreplace")
         send = partial(flows.send_signal, self._app.client._session, self.queue, id, name, body, key=key)
-        scopes = yield from self._scopes(id, key, partial(Subscriber.to_change, one_job=True))
+        look = Subscriber.to_repeat if request_id else partial(Subscriber.to_change, one_job=True)
+        scopes = yield from self._scopes(id, key, look)
         return (yield from in_first(scopes, lambda scope: send(key_scope=scope, request_id=request_id)))
 
     def _cancel(self, id: int | None, key: str | None, with_children: bool) -> Steps[int]:
