@@ -250,7 +250,8 @@ pub(super) async fn pause(arguments: PauseArguments) -> io::Result<Exit> {
 --prefix resumes all its queues, also those that were paused one by one.
 
 --restored ends the pause of `ftqueue restore --paused`, and any other pause that is an override. Queues that were paused in the \
-backup stay paused, and so do those that you have paused since without --override. Without NAME or --prefix, it takes all queues.
+backup stay paused, and so do those that you have paused since without --override. Without NAME or --prefix, it takes all queues. \
+With NAME, it also ends an override that the backup had.
 
 Examples:
   ftqueue resume mail
