@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -179,6 +180,33 @@ func TestTheLastGoodTokenOutlastsItsFile(t *testing.T) {
 		s.is(spoil(), nil)
 		s.is(client.Publish(s.ctx, "news", nil), nil)
 		s.equal(failure(ftqueue.NewClient(config)) != nil, true)
+	}
+}
+
+// A lineWriter passes on each line of a log.
+type lineWriter chan string
+
+func (w lineWriter) Write(line []byte) (int, error) { w <- string(line); return len(line), nil }
+
+// It replaces the default logger's output, so it cannot run in parallel.
+func TestAnEmptiedTokenFileIsWarnedOf(t *testing.T) {
+	said, file := make(lineWriter, 100), filepath.Join(t.TempDir(), "token")
+	log.SetOutput(said)
+	defer log.SetOutput(os.Stderr)
+	s := &site{T: t}
+	s.is(os.WriteFile(file, []byte("ftq_good"), 0o600), nil)
+	endpoint := mock(t, map[string]http.HandlerFunc{"Publish": respond(&api.PublishResponse{})})
+	client := must(ftqueue.NewClient(ftqueue.Config{TokenFile: file, Endpoints: []string{endpoint}}))
+	defer client.Close()
+	s.is(os.Truncate(file, 0), nil)
+	s.is(client.Publish(t.Context(), "news", nil), nil)
+	select {
+	case line := <-said:
+		s.has(line, "WARN ftqueue: cannot use the token file, so the last good token stays in use")
+		s.has(line, file)
+		s.equal(strings.Contains(line, "ftq_good"), false)
+	case <-time.After(10 * time.Second):
+		t.Error("no warning")
 	}
 }
 

@@ -57,3 +57,19 @@ func TestAChildWhoseCommitIsRefusedForTwoMinutes(t *testing.T) {
 		})
 	}
 }
+
+func TestAFollowUpHasItsOwnPriority(t *testing.T) {
+	onBoth(t, func(s *site) {
+		var got [3]int32
+		next := s.task("next", func(_ context.Context, job *ftqueue.Job, n int) (int, error) {
+			got[n] = job.Priority
+			return 0, nil
+		})
+		s.send(s.task("first", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
+			job.Then(ctx, next.With(number{0}), next.With(number{1}, ftqueue.Priority(5)), next.Using(ftqueue.Priority(-3)).With(number{2}))
+			return 0, nil
+		}), 0, ftqueue.Priority(9))
+		s.drain()
+		s.equal(got, [3]int32{0, 5, -3})
+	})
+}
