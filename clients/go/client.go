@@ -5,6 +5,7 @@
 package ftqueue
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -139,8 +140,7 @@ func (c *Client) Schedule(ctx context.Context, name, cron string, job NewJob) er
 }
 
 func (c *Client) newSchedule(name, cron string, job NewJob) (api.Schedule, error) {
-	c.scope(&job)
-	err := job.encode()
+	err := c.encode(&job)
 	return api.Schedule{Queue: job.Queue, Name: name, Cron: cron, Item: &job.NewItem}, err
 }
 
@@ -151,6 +151,14 @@ func (c *Client) prepare(ctx context.Context, job *NewJob) error {
 			return err
 		}
 	}
+	return c.encode(job)
+}
+
+func (c *Client) encode(job *NewJob) error {
 	c.scope(job)
-	return job.encode()
+	err := job.encode()
+	if err == nil && !job.isForwarded && c.refusesText(job.Args, job.Body) {
+		return invalid("cannot encode a job of %s: %v", cmp.Or(job.Task, job.Topic), errNotUTF8)
+	}
+	return err
 }

@@ -247,7 +247,7 @@ func (j *Job) record(ctx context.Context, e *entry, request api.SaveRequest, chi
 }
 
 func (j *Job) setValue(e *entry, value any) (err error) {
-	if e.Value, err = marshal(value); err != nil {
+	if e.Value, err = j.Client().marshal(value); err != nil {
 		return j.mistake("the value of %s %q is not JSON: %w", e.Call, e.Name, err)
 	}
 	return nil

@@ -133,7 +133,7 @@ func (j *Job) returned(result any) error {
 	if j.label() == "" && j.handler.keepResult == 0 {
 		return nil
 	}
-	encoded, err := marshal(result)
+	encoded, err := j.Client().marshal(result)
 	if err != nil {
 		return Reject(fmt.Errorf("its result is not JSON: %w", err))
 	}

@@ -45,7 +45,7 @@ func (s Signal[T]) Send(ctx context.Context, client *Client, job JobRef, value T
 		given.once = fmt.Sprintf("%x", sha256.Sum256([]byte(given.once)))
 	}
 	request := api.SendSignalRequest{Queue: job.Queue, Name: s.name, OneTimeName: cmp.Or(given.once, rand.Text())}
-	if request.Body, err = marshal(value); err != nil {
+	if request.Body, err = client.marshal(value); err != nil {
 		return false, invalid("cannot encode the signal %q: %v", s.name, err)
 	}
 	if request.ID, request.Key, err = job.target(); err != nil {

@@ -1,0 +1,65 @@
+package ftqueue
+
+import (
+	"bytes"
+	"encoding"
+	"encoding/json"
+	"errors"
+	"reflect"
+	"slices"
+	"unicode/utf8"
+)
+
+var errNotUTF8 = errors.New("it has a string that is not valid UTF-8: use []byte for binary data, or strings.ToValidUTF8 for text")
+
+// marshal encodes an application's value.
+func (c *Client) marshal(value any) ([]byte, error) {
+	encoded, err := marshal(value)
+	if err == nil && c.refusesText(value, encoded) {
+		return nil, errNotUTF8
+	}
+	return encoded, err
+}
+
+// refusesText reports whether bytes of a value would arrive as U+FFFD. A value can also have that character on purpose.
+func (c *Client) refusesText(value any, encoded []byte) bool {
+	isSuspect := bytes.Contains(encoded, []byte(`\ufffd`)) || bytes.Contains(encoded, []byte("\ufffd"))
+	return c.hasDefaults() && (!utf8.Valid(encoded) || (isSuspect && hasInvalidText(value)))
+}
+
+func hasInvalidText(value any) bool {
+	if batch, ok := value.(newBatch); ok {
+		return hasInvalidText(batch.args) || slices.ContainsFunc(batch.children, func(child NewJob) bool { return hasInvalidText(child.Args) })
+	}
+	return hasInvalidString(reflect.ValueOf(value), 0)
+}
+
+// hasInvalidString looks where encoding/json does. A field that another one hides is not encoded, so it can have a cycle.
+func hasInvalidString(v reflect.Value, depth int) (found bool) {
+	if !v.IsValid() || depth > 1000 || encodesItself(v) {
+		return false
+	}
+	switch depth++; v.Kind() {
+	case reflect.String:
+		return !utf8.ValidString(v.String())
+	case reflect.Interface, reflect.Pointer:
+		return hasInvalidString(v.Elem(), depth)
+	case reflect.Struct:
+		for field, inner := range v.Fields() {
+			isEncoded := (field.IsExported() || field.Anonymous) && field.Tag.Get("json") != "-"
+			found = found || (isEncoded && hasInvalidString(inner, depth))
+		}
+	case reflect.Slice, reflect.Array, reflect.Map:
+		for key, element := range v.Seq2() {
+			found = found || hasInvalidString(key, depth) || hasInvalidString(element, depth)
+		}
+	}
+	return found
+}
+
+func encodesItself(v reflect.Value) bool {
+	if v.CanAddr() {
+		v = v.Addr()
+	}
+	return v.Type().Implements(reflect.TypeFor[json.Marshaler]()) || v.Type().Implements(reflect.TypeFor[encoding.TextMarshaler]())
+}

@@ -1,0 +1,67 @@
+package ftqueue_test
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"testing"
+
+	"ftqueue"
+)
+
+// The first two bytes of a character, as a slice of a string can leave them.
+const cutText = "5 \xe2\x82"
+
+type hexText string
+
+func (h hexText) MarshalText() ([]byte, error) { return fmt.Appendf(nil, "%x", string(h)), nil }
+
+type letter struct {
+	embedded
+	Text    string
+	Results []any
+	Skipped string `json:"-"`
+	private string
+}
+
+func TestInvalidUTF8IsRefusedOnlyWithDefaults(t *testing.T) {
+	old, _ := onFake(t)
+	s := old.with(ftqueue.Config{Defaults: "0.6"})
+	task := ftqueue.NewTask[letter]("letter", ftqueue.Queue(s.queue))
+	holding := func(value any) ftqueue.NewJob { return task.With(letter{embedded: embedded{value}}) }
+	for _, job := range []ftqueue.NewJob{
+		task.With(letter{Text: cutText}),
+		holding([]*string{nil, new(cutText)}),
+		holding(map[string]int{cutText: 1}),
+		holding(json.RawMessage(`"` + cutText + `"`)),
+		ftqueue.Event("news", map[string]any{"text": cutText}),
+		task.After(task.Each([]letter{{Text: cutText}}), letter{}),
+		task.After(task.Each([]letter{{}}), letter{Text: cutText}),
+	} {
+		s.has(fmt.Sprint(failure(s.client.Send(s.ctx, job))), "not valid UTF-8: use []byte")
+		s.is(failure(old.client.Send(s.ctx, job)), nil)
+	}
+	s.has(fmt.Sprint(s.client.Schedule(s.ctx, "daily", "@daily", holding(cutText))), "[]byte")
+	s.has(fmt.Sprint(failure(ftqueue.NewSignal[string]("go").Send(s.ctx, s.client, task.ByKey("k"), cutText))), "[]byte")
+
+	// None of these loses a byte.
+	for _, value := range []any{"\ufffd", `\ufffd`, json.RawMessage(`"\ufffd"`), []byte(cutText), hexText(cutText)} {
+		args := letter{embedded: embedded{value}, Text: "\ufffd", Skipped: cutText, private: cutText}
+		s.is(failure(task.Send(s.ctx, s.client, args)), nil)
+	}
+}
+
+func TestInvalidUTF8InAResultOrAStepMakesItsJobDead(t *testing.T) {
+	old, _ := onFake(t)
+	s := old.with(ftqueue.Config{Defaults: "0.6"})
+	task := ftqueue.NewResultTask[number, string]("cut", ftqueue.Queue(s.queue), keep)
+	task.Handle(s.worker, func(ctx context.Context, job *ftqueue.Job, args number) (string, error) {
+		if args.N == 0 {
+			return cutText, nil
+		}
+		return "", failure(ftqueue.Step(ctx, job, "cut", func() (string, error) { return cutText, nil }))
+	})
+	for _, id := range must(task.SendMany(s.ctx, s.client, numbers(2))) {
+		s.isDeadAfterwards(id, "not valid UTF-8: use []byte")
+	}
+}
