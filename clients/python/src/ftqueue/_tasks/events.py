@@ -6,6 +6,7 @@ from typing import Any
 from ..values import ItemOptions, NewItem, Scoped, key_within
 from . import keys, limits
 from .arguments import encode_by_class, passed_on
+from .options import check_types
 
 
 def new_event(
@@ -16,6 +17,7 @@ def new_event(
         body, typed = encode_by_class(arguments or {})
     except (TypeError, ValueError) as error:
         raise TypeError(f"cannot publish to {topic!r}: {error}") from None
+    check_types(options)
     headers = passed_on(options.get("headers", {}))
     key, group = map(limits.shortened, (key_within(topic, options.get("key", "")), options.get("group", "")))
     if "key_scope" not in options and not scoped:

@@ -14,6 +14,7 @@ from .arguments import HEADER, RETURNED
 from .job import Job, Refused
 from .limits import shortened
 from .offshoots import current_lease
+from .options import check_types
 from .task import Owner, TaskOptions, TypedTask
 
 P = ParamSpec("P")
@@ -25,6 +26,7 @@ class ResultTask(TypedTask[P, R], Generic[P, R]):
 
     def __init__(self, app: Owner, function: Callable[..., object], options: TaskOptions, keep_result: Seconds) -> None:
         super().__init__(app, function, options)
+        check_types({"keep_result": keep_result})
         if isinstance(keep_result, bool) or not 1 <= convert.seconds(keep_result) <= results.LONGEST_KEPT:
             raise ValueError(f"keep_result must be a time of 1 s to 366 days, not {keep_result!r}")
         self.keep_result = convert.seconds(keep_result)

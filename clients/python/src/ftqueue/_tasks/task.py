@@ -29,6 +29,7 @@ from .declared import Declared
 from .hooks import Hook, Send, around_send, has_hooks
 from .job import Job
 from .lifespan import Lifespan
+from .options import check_names, check_types
 from .results import Scope
 from .signature import Binder, check_ran, signature_without_job
 from .subscriber import Subscriber, in_first
@@ -106,7 +107,8 @@ class Task(Generic[P]):
     """
 
     def __init__(self, app: Owner, function: Callable[Concatenate[Job, P], object], options: TaskOptions) -> None:
-        _check_options(options, TaskOptions)
+        check_names(options, TaskOptions)
+        check_types({key: it for key, it in options.items() if key not in _ITEM_OPTIONS or key in ("key", "group")})
         self.function = function
         self.name = options.get("name") or function.__name__
         self.queue = options.get("queue") or app.default_queue
@@ -144,7 +146,7 @@ class Task(Generic[P]):
 
         `NewItem` explains the options, and `Client.push` explains `request_id`. Here `key` and `group` are plain text.
         """
-        _check_options(options, ItemOptions)
+        check_names(options, ItemOptions)
         other = copy.copy(self)
         replaced = ("delay", "due_time") if "delay" in options or "due_time" in options else ()
         other._options = {key: value for key, value in self._options.items() if key not in replaced} | options
@@ -471,6 +473,7 @@ class Task(Generic[P]):
             body, typed = self._codec.encode(arguments)
         except (TypeError, ValueError) as error:
             raise TypeError(f"cannot send {self.name}: {error}") from None
+        check_types(self._options)
         options = (self._filled_templates(arguments) if self._templates else {}) | self._options
         if key := options.get("key"):
             options["key"] = limits.shortened(key_within(self.name, key))
@@ -505,8 +508,9 @@ class Task(Generic[P]):
         """Only warns, because `using` can replace each of them."""
         # The key may be a template, or come with `using`.
         options: dict[str, Any] = {**self._options, "key": "any"}
-        options["headers"] = {**options.get("headers", {}), HEADER: self.name}
         try:
+            check_types(options)
+            options["headers"] = {**options.get("headers", {}), HEADER: self.name}
             limits.check_name("queue", self.queue)
             limits.check_item(NewItem(b"", **options))
         except (TypeError, ValueError) as error:
@@ -543,8 +547,3 @@ class TaskDecorator(Protocol):
 
 
 _ITEM_OPTIONS = ItemOptions.__annotations__.keys()
-
-
-def _check_options(options: Mapping[str, object], known: type) -> None:
-    if unknown := options.keys() - known.__annotations__.keys():
-        raise TypeError(f"a task has no option {min(unknown)!r}")
