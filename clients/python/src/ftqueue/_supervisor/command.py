@@ -11,6 +11,7 @@ import traceback
 from collections.abc import Callable, Mapping
 from typing import Any, cast
 
+from .. import _pipes
 from .._tasks import reload
 from .._tasks.app import App
 from .._tasks.worker import WorkOptions
@@ -56,6 +57,8 @@ def work(load: Callable[[], App], flags: Mapping[str, Any], module: str, *, is_l
         ValueError: A flag is out of its range.
         ftqueue.Error: The cluster refuses a worker that has no supervisor.
     """
+    # Before the import, which can print too.
+    _pipes.outlive_readers()
     given = {name: flags[name] for name in WorkOptions.__annotations__ if flags.get(name) is not None}
     options = cast(WorkOptions, given | {"declare": not flags["no_declare"]})
     if messages.CHANNEL in os.environ:

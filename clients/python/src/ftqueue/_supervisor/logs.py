@@ -7,6 +7,7 @@ import time
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
 
+from .. import _log_queue
 from .children import Children
 from .messages import Log
 from .process import TROUBLE, Process
@@ -20,6 +21,7 @@ _WAITING = 1000
 @contextlib.asynccontextmanager
 async def relayed(children: Children) -> AsyncIterator[None]:
     log, relay = logging.getLogger("ftqueue"), _Relay(children)
+    _log_queue.start()
     log.setLevel(logging.INFO)
     log.propagate = False
     log.addHandler(relay)
@@ -70,11 +72,14 @@ class _Relay(logging.Handler):
                 async with asyncio.timeout(record.created + _WAIT - time.time()):
                     await self._deliver(record)
             except TimeoutError:
-                self.fallback.handle(record)
+                self._fall_back(record)
             self.records.task_done()
 
     def _add(self, record: logging.LogRecord) -> None:
-        (self.fallback.handle if self.records.full() else self.records.put_nowait)(record)
+        (self._fall_back if self.records.full() else self.records.put_nowait)(record)
+
+    def _fall_back(self, record: logging.LogRecord) -> None:
+        _log_queue.add(lambda: self.fallback.handle(record))
 
     async def _deliver(self, record: logging.LogRecord) -> None:
         children = self._children
@@ -82,7 +87,7 @@ class _Relay(logging.Handler):
             # The report of a crash is worth the wait for the next child.
             await children.until(lambda: self._listener() or all(it.ready and not it.is_ending for it in children.all))
             if not (child := self._listener()):
-                self.fallback.handle(record)
+                self._fall_back(record)
                 return
             if await self._log_in(child, record):
                 return

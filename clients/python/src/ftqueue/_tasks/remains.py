@@ -88,7 +88,7 @@ def abandon(calls: list[Call]) -> None:
     def end_program() -> None:
         if any(thread.is_alive() for thread in left):
             atexit._run_exitfuncs()
-            with contextlib.suppress(OSError, ValueError):
+            with contextlib.suppress(OSError, ValueError, AttributeError):
                 sys.stdout.flush()
             os._exit(1)
 

@@ -13,6 +13,7 @@ import traceback
 from collections.abc import Callable
 from types import FrameType
 
+from .. import _log_queue
 from . import remains
 from .call import Call
 from .helpers import package_of
@@ -130,6 +131,7 @@ class Watch:
                 # A supervisor would have killed this process. Without one, each retry would hang another worker for good.
                 message = "the worker ends: %r still blocks the event loop %d s after its time limit%s"
                 log.critical(message, call.job, overdue, remains.place(self._loop_thread))
+                _log_queue.flush()
                 os._exit(1)
 
     def _look_at_slots(self) -> None:

@@ -1,0 +1,117 @@
+"""A log can block for ever, as a full pipe does. That must not keep a worker from renewing, settling or supervising.
+
+So in a worker's process, one thread calls the handlers of the logger `ftqueue`.
+"""
+
+import atexit
+import contextlib
+import contextvars
+import logging
+import os
+import queue
+import sys
+import threading
+import time
+import traceback
+from collections import deque
+from collections.abc import Callable
+
+log = logging.getLogger("ftqueue")
+# In seconds: a log that is this far behind counts as blocked, and a process that exits waits this long for it.
+_PATIENCE = 0.25
+_AT_EXIT = 5.0
+_BACKLOG = 1000
+
+
+class _Line:
+    def __init__(self, write: Callable[[], object]) -> None:
+        # Tracers and error reporters find their job by the context.
+        self.write, self.context, self.time = write, contextvars.copy_context(), time.monotonic()
+        self.dropped_after = 0
+        self.unwritten = threading.Lock()
+        self.unwritten.acquire()
+
+
+class _Writer:
+    """Callers share no lock, because a signal handler can log too, and a stop can raise at any line."""
+
+    def __init__(self) -> None:
+        self.process = os.getpid()
+        self._lines: deque[_Line] = deque()
+        self._wakes: queue.SimpleQueue[None] = queue.SimpleQueue()
+        threading.Thread(target=self._run, name="ftqueue-log", daemon=True).start()
+
+    def add(self, write: Callable[[], object]) -> None:
+        """Waits for the write, unless the log is blocked. So a crash loses no line, and a job's own keep their places."""
+        line = _Line(write)
+        if len(self._lines) >= _BACKLOG:
+            self._lines[-1].dropped_after += 1
+            return
+        self._lines.append(line)
+        self._wakes.put(None)
+        with contextlib.suppress(IndexError):
+            line.unwritten.acquire(timeout=max(self._lines[0].time + _PATIENCE - time.monotonic(), 0))
+
+    def flush(self, seconds: float) -> bool:
+        deadline = time.monotonic() + seconds
+        # A stop can have ended `add` halfway.
+        self._wakes.put(None)
+        while self._lines and time.monotonic() < deadline:
+            time.sleep(0.01)
+        return not self._lines
+
+    def _run(self) -> None:
+        while True:
+            self._wakes.get()
+            while self._lines:
+                self._write(self._lines[0])
+                self._lines.popleft().unwritten.release()
+
+    def _write(self, line: _Line) -> None:
+        try:
+            line.context.run(line.write)
+            if line.dropped_after:
+                message, count = "the log was blocked, so %d lines were dropped", (line.dropped_after,)
+                type(log).callHandlers(
+                    log, log.makeRecord(log.name, logging.WARNING, __file__, 0, message, count, None)
+                )
+        except BaseException:  # noqa: BLE001 - later lines need this thread
+            with contextlib.suppress(Exception):
+                traceback.print_exc()
+
+
+_writer: _Writer | None = None
+
+
+def start() -> None:
+    """It holds for the rest of this process."""
+    global _writer
+    if not _own_writer():
+        _writer = _Writer()
+        # Unlike a handler of ours, this leaves the application's configuration as it is, and its later changes too.
+        vars(log)["callHandlers"] = lambda record: add(lambda: type(log).callHandlers(log, record))
+        atexit.register(_at_exit)
+
+
+def add(write: Callable[[], object]) -> None:
+    if writer := _own_writer():
+        writer.add(write)
+    else:
+        write()
+
+
+def flush(seconds: float = 1.0) -> bool:
+    """Returns whether all lines are written."""
+    return writer.flush(seconds) if (writer := _own_writer()) else True
+
+
+def _own_writer() -> _Writer | None:
+    """A fork lacks the thread, and must not repeat the lines of its parent."""
+    return _writer if _writer and _writer.process == os.getpid() else None
+
+
+def _at_exit() -> None:
+    if not flush(_AT_EXIT):
+        # Python would flush these next, and wait for ever for the locks that the blocked write holds.
+        vars(logging)["_handlerList"].clear()
+        vars(sys).update(stdout=None, stderr=None, __stdout__=None, __stderr__=None)
