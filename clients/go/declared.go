@@ -55,6 +55,7 @@ func (w *Worker) Declare(ctx context.Context) error {
 		}
 	}
 	w.noteRenames(ctx, true)
+	w.tellShared(ctx)
 	return nil
 }
 

@@ -57,7 +57,12 @@ func (w *Worker) Drift(ctx context.Context) (lines []string, _ error) {
 	if err != nil {
 		return nil, err
 	}
-	return append(lines, moved...), nil
+	shared, err := w.shared(ctx)
+	if err != nil {
+		return nil, err
+	}
+	left, err := w.leftBehind(ctx)
+	return slices.Concat(lines, moved, shared, left), err
 }
 
 func (w *Worker) settingsDrift(q api.Queue) (overridden, others []string) {

@@ -30,6 +30,9 @@ func (t Task[A]) OnFailure(worker *Worker, function func(context.Context, *Job, 
 	if len(t.Name()) > longestHandled {
 		panic(fmt.Sprintf("ftqueue: the name %q is too long for a task with a failure handler", t.Name()))
 	}
+	if len(t.spec.topics) > 0 {
+		worker.config.Logger.Warn("a task's OnFailure does not run for events, because those name no task", "task", t.Name())
+	}
 	h := &handler{spec: spec{defaults: NewJob{Task: t.Name() + handlerSuffix, Queue: t.spec.defaults.Queue}}, place: placeOf(function), isOnFailure: true}
 	h.timeLimit = t.spec.timeLimit
 	h.run = func(ctx context.Context, job *Job) (any, error) {

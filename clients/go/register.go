@@ -38,10 +38,13 @@ type note struct {
 	time time.Time
 }
 
-const mostNotes = 20_000
+const (
+	registerPrefix = "ftqueue.releases."
+	mostNotes      = 20_000
+)
 
 func newRegister(client *Client) register {
-	return register{client.API, shortened("ftqueue.releases." + client.config.App)}
+	return register{client.API, shortened(registerPrefix + client.config.App)}
 }
 
 // item has the note under this key. Without replace, the first note of a key stays.

@@ -72,10 +72,12 @@ func TestARollingDeployAnOldWorkerThatRestartsAndARollback(t *testing.T) {
 		stopOld := s.release("one", limited).start()
 		two := s.release("two", paced)
 		stopNew := two.start()
-		s.declares("[two .two] 0 7200")
+		s.declares("[two .one .two] 0 7200")
+		time.Sleep(21 * time.Second)
+		s.declares("[two .one .two] 0 7200")
+		stopOld()
 		time.Sleep(21 * time.Second)
 		s.equal([]int{strings.Count(two.log.String(), "deleted a schedule"), strings.Count(two.log.String(), "unsubscribed")}, []int{1, 1})
-		stopOld()
 		stopOld = s.release("one", limited).start()
 		s.declares("[two .two] 0 7200")
 		time.Sleep(21 * time.Second)
@@ -88,22 +90,42 @@ func TestARollingDeployAnOldWorkerThatRestartsAndARollback(t *testing.T) {
 	})
 }
 
-func TestATopicThatIsRenamedWhileOldWorkersRunWarns(t *testing.T) {
+func TestAWiderPatternReplacesATopicWhileOldWorkersRun(t *testing.T) {
 	inBubble(t, func(s *site, _ *proxy) {
-		warnings := func(name string) int {
-			next := s.release(name, paced)
-			defer next.start()()
-			time.Sleep(21 * time.Second)
-			return strings.Count(next.log.String(), "has lost a topic")
-		}
-		stop := s.release("one", limited).start()
-		s.equal(warnings("two"), 1)
-		time.Sleep(21 * time.Second)
-		s.equal(warnings("*"), 0)
-		time.Sleep(21 * time.Second)
-		stop()
-		s.equal(warnings("three"), 0)
+		defer s.release("one", limited).start()()
+		defer s.release("*", paced).start()()
+		s.declares("[* .*] 0 7200")
 	})
+}
+
+func TestDriftShowsASubscriptionThatAMovedSubscriberHasLeftBehind(t *testing.T) {
+	inBubble(t, func(s *site, _ *proxy) {
+		stop, moved := s.release("one", limited).start(), s.switched()
+		moved.task("square", square, ftqueue.Queue("elsewhere"), ftqueue.Topics(s.queue+".one"))
+		count := func() int { return strings.Count(fmt.Sprint(must(moved.worker.Drift(s.ctx))), "ftqueue unsubscribe") }
+		s.equal(count(), 0)
+		stop()
+		s.equal(count(), 1)
+		must(s.client.API.Unsubscribe(s.ctx, api.UnsubscribeRequest{Queue: s.queue, Pattern: s.queue + ".one"}))
+		s.equal(count(), 0)
+	})
+}
+
+func TestDriftAndDeclareSayThatAnotherAppWouldTakeEvents(t *testing.T) {
+	s, _ := onFake(t)
+	note := fmt.Sprintf(`{"release": "r", "queue": %q, "schedules": [], "patterns": ["*"]}`, s.queue)
+	must(s.client.API.Push(s.ctx, api.PushRequest{Queue: "ftqueue.releases.billing", Items: []api.NewItem{{Key: "stored/r", Body: []byte(note), Delay: new(time.Hour)}}}))
+	r := s.release("one", limited)
+	s.is(r.worker.Declare(s.ctx), nil)
+	for _, text := range []string{r.log.String(), fmt.Sprint(must(r.worker.Drift(s.ctx)))} {
+		s.equal(strings.Count(text, "a queue of its own"), 1)
+	}
+}
+
+func TestTheFailureHandlerOfASubscriberWarnsThatEventsDoNotFireIt(t *testing.T) {
+	s, _ := onFake(t)
+	s.task("square", square, ftqueue.Topics("paid")).OnFailure(s.worker, func(context.Context, *ftqueue.Job, ftqueue.Failure[number]) error { return nil })
+	s.equal(strings.Count(s.log.String(), "does not run for events"), 1)
 }
 
 func TestAnOlderReleaseTakesOverFromAKilledWorker(t *testing.T) {
@@ -119,7 +141,7 @@ func TestAnOlderReleaseTakesOverFromAKilledWorker(t *testing.T) {
 		stop := s.release("two", paced).start()
 		isKilled.Store(true)
 		stop()
-		for _, want := range []string{"[two .two] 0 7200", "[one .one] 4 0"} {
+		for _, want := range []string{"[two .one .two] 0 7200", "[one .one] 4 0"} {
 			fake.Advance(40 * time.Second)
 			time.Sleep(21 * time.Second)
 			s.declares(want)

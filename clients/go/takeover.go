@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"time"
 
 	"ftqueue/api"
 )
@@ -21,6 +22,12 @@ func (r *release) takeOver(ctx context.Context, due []string, notes map[string][
 	// A task can have moved between two queues. Its events would be lost if the old one unsubscribed first, and are doubled
 	// until it has. So the queues that change are stored last, and undone first.
 	due = slices.Concat(slices.DeleteFunc(slices.Clone(due), changes), where(due, changes))
+	// A subscriber can have moved to one of these.
+	var gained []string
+	for _, queue := range due {
+		before := patternsIn(where(of("stored", queue), r.isOfOther)...)
+		gained = append(gained, where(r.patterns(queue), func(pattern string) bool { return !slices.Contains(before, pattern) })...)
+	}
 	for _, queue := range where(due, r.hasClaim) {
 		if err := r.store(ctx, queue, of("setting", queue)); err != nil {
 			return err
@@ -28,11 +35,19 @@ func (r *release) takeOver(ctx context.Context, due []string, notes map[string][
 		r.warnOfTwins(r.noteOf(queue), staying)
 	}
 	for _, queue := range slices.Backward(due) {
-		undone, err := r.clear(ctx, queue, where(of("stored", queue), r.isOfOther), of("setting", queue), running)
+		others, successors := where(of("stored", queue), r.isOfOther), slices.Concat(r.patterns(queue), gained)
+		// A running release can still publish to a topic in whose place the queue gains another.
+		before := patternsIn(where(others, func(n note) bool {
+			return running[n.Release] && slices.ContainsFunc(r.patterns(queue), func(pattern string) bool { return !slices.Contains(n.Patterns, pattern) })
+		})...)
+		stays := func(pattern string) bool {
+			return r.isRefused(pattern) || (slices.Contains(before, pattern) && !matchesAny(successors, pattern))
+		}
+		undone, err := r.clear(ctx, queue, others, of("setting", queue), running, stays, successors)
 		if err == nil {
 			r.undone = append(r.undone, where(undone, r.isNews)...)
-			// A subscription stays while its successor is refused, so a later round needs its note.
-			over := where(undone, func(n note) bool { return !slices.ContainsFunc(n.Patterns, r.isRefused) })
+			// A subscription stays while its successor is refused, or its old name is in use. A later round needs its note.
+			over := where(undone, func(n note) bool { return !slices.ContainsFunc(n.Patterns, stays) })
 			// A worker of another release may be storing at this moment. So its notes stay for one more round.
 			err = r.remove(ctx, where(over, func(n note) bool { return len(running) == 1 || r.seen[n.id] }))
 		}
@@ -73,10 +88,12 @@ func (r *release) warnOfTwins(own note, staying []note) {
 	}
 }
 
-// isRenamed reports whether a queue gains a pattern in place of a lost one. A wider one loses no events.
-func isRenamed(lost string, before, now []string) bool {
-	wide := spec{topics: where(now, isPattern)}
-	return !wide.matches(lost) && slices.ContainsFunc(now, func(pattern string) bool { return !slices.Contains(before, pattern) })
+func patternsIn(notes ...note) (patterns []string) {
+	for _, n := range notes {
+		patterns = append(patterns, n.Patterns...)
+	}
+	slices.Sort(patterns)
+	return slices.Compact(patterns)
 }
 
 func (r *release) noteOf(queue string) note {
@@ -97,10 +114,14 @@ func (r *release) store(ctx context.Context, queue string, earlier []note) error
 }
 
 // clear removes what only other releases have declared for the queue. It returns the notes that it has undone.
-func (r *release) clear(ctx context.Context, queue string, others, earlier []note, running map[string]bool) (undone []note, err error) {
+func (r *release) clear(ctx context.Context, queue string, others, earlier []note, running map[string]bool, stays func(string) bool, successors []string) (undone []note, err error) {
 	// The release that returns to an unused queue needs its keys, and freed keys never come back.
 	outdated := where(earlier, func(n note) bool { return r.settings[queue][n.Setting] == "" && (r.hasClaim(queue) || !n.keepsKeys()) })
-	if err = r.undo(ctx, r.noteOf(queue), others, outdated, running); errors.Is(err, ErrDenied) || errors.Is(err, ErrInvalidRequest) {
+	if err = r.undo(ctx, r.noteOf(queue), others, outdated, running); err == nil {
+		lost := where(patternsIn(others...), func(pattern string) bool { return !slices.Contains(r.patterns(queue), pattern) && !stays(pattern) })
+		err = r.unsubscribe(ctx, queue, lost, patternsIn(where(others, func(n note) bool { return running[n.Release] })...), successors)
+	}
+	if errors.Is(err, ErrDenied) || errors.Is(err, ErrInvalidRequest) {
 		r.config.Logger.Warn("the queue can keep old schedules and settings", "queue", queue, "error", err)
 		err = nil
 	} else if err == nil && len(others) > 0 {
@@ -110,16 +131,39 @@ func (r *release) clear(ctx context.Context, queue string, others, earlier []not
 	return slices.Concat(others, outdated), err
 }
 
+// unsubscribe notes the events that are left as orphans, unless a running release has their pattern.
+func (r *release) unsubscribe(ctx context.Context, queue string, lost, handled, successors []string) error {
+	if len(lost) == 0 {
+		return nil
+	}
+	others, err := r.ofOtherApps(ctx)
+	if err != nil {
+		return err
+	}
+	for _, pattern := range lost {
+		log := r.config.Logger.With("app", r.client.config.App, "queue", queue, "pattern", pattern)
+		if (notedSubscription{queue: queue, pattern: pattern}).isAmong(others) {
+			log.Warn("the queue stays subscribed for another app")
+			continue
+		}
+		response, err := r.api.Unsubscribe(ctx, api.UnsubscribeRequest{Queue: queue, Pattern: pattern})
+		if unless(err, ErrNotFound) != nil {
+			return err
+		}
+		if value(response).Removed {
+			log.Info("unsubscribed from a topic that the app no longer handles")
+			if r.hasClaim(queue) && !slices.Contains(handled, pattern) {
+				r.orphans[orphan{queue: queue, pattern: pattern, spared: &spec{topics: successors}}] = time.Now().Add(orphanPatience)
+			}
+		}
+	}
+	return nil
+}
+
 func (r *release) undo(ctx context.Context, own note, others, outdated []note, running map[string]bool) error {
 	log := r.config.Logger.With("app", r.client.config.App, "queue", own.Queue)
 	// Several releases can have declared the same.
-	told := map[[2]string]bool{}
-	tell := func(n note, message, kind, name string) {
-		if what := [2]string{kind, name}; r.isNews(n) && !told[what] {
-			told[what] = true
-			log.Info(message, kind, name)
-		}
-	}
+	told := map[string]bool{}
 	var stored map[string]api.Schedule
 	for _, n := range others {
 		for _, name := range where(n.Schedules, func(name string) bool { return !slices.Contains(own.Schedules, name) }) {
@@ -140,17 +184,9 @@ func (r *release) undo(ctx context.Context, own note, others, outdated []note, r
 			if _, err := r.api.DeleteSchedule(ctx, api.DeleteScheduleRequest{Queue: own.Queue, Name: name}); unless(err, ErrNotFound) != nil {
 				return err
 			}
-			tell(n, "deleted a schedule that the app no longer has", "schedule", name)
-		}
-		for _, pattern := range where(n.Patterns, func(pattern string) bool { return !slices.Contains(own.Patterns, pattern) && !r.isRefused(pattern) }) {
-			if _, err := r.api.Unsubscribe(ctx, api.UnsubscribeRequest{Queue: own.Queue, Pattern: pattern}); unless(err, ErrNotFound) != nil {
-				return err
-			}
-			tell(n, "unsubscribed from a topic that the app no longer handles", "pattern", pattern)
-			if what := [2]string{"rename", pattern}; r.isNews(n) && running[n.Release] && isRenamed(pattern, n.Patterns, own.Patterns) && !told[what] {
-				told[what] = true
-				log.Warn("the queue has lost a topic, and has gained another while older workers run. If that is a rename, "+
-					"the events that they still publish are lost: subscribe to both topics for one deploy", "pattern", pattern)
+			if r.isNews(n) && !told[name] {
+				told[name] = true
+				log.Info("deleted a schedule that the app no longer has", "schedule", name)
 			}
 		}
 	}

@@ -200,6 +200,7 @@ func (w *Worker) run(ctx context.Context, untilEmpty bool) error {
 		helpers.Go(w.declareTaskRules())
 		if canNote {
 			w.noteRenames(accepting, false)
+			w.tellShared(accepting)
 		}
 		w.warnOfCaps()
 		helpers.Go(w.warnOfOlderCluster)

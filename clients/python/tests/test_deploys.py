@@ -98,16 +98,16 @@ def test_each_deploy_says_once_what_it_has_deleted(client, caplog):
 
 
 @pytest.mark.parametrize(
-    ("before", "after", "old_runs", "warnings"),
+    ("before", "after", "old_runs", "stays"),
     [
-        (["a.old"], ["a.new"], True, 1),
-        (["a.old"], ["a.new"], False, 0),
-        (["a.old"], ["a.*"], True, 0),
-        (["a.old"], ["a.old", "a.new"], True, 0),
-        (["a.old", "a.new"], ["a.new"], True, 0),
+        (["a.old"], ["a.new"], True, ["a.old"]),
+        (["a.old"], ["a.new"], False, []),
+        (["a.old"], ["a.*"], True, []),
+        (["a.old"], ["a.old", "a.new"], True, []),
+        (["a.old", "a.new"], ["a.new"], True, []),
     ],
 )
-def test_a_topic_that_is_renamed_while_old_workers_run_warns(client, caplog, before, after, old_runs, warnings):
+def test_a_renamed_topic_stays_subscribed_while_old_workers_run(client, before, after, old_runs, stays):
     def worker(topics):
         app = ftqueue.App(name="shop")
         app.task(lambda job: None, name="notify", topics=topics)
@@ -116,8 +116,12 @@ def test_a_topic_that_is_renamed_while_old_workers_run_warns(client, caplog, bef
     back = worker(before)
     if not old_runs:
         back.leave()
-    worker(after).round()
-    assert caplog.text.count("has lost the topic 'a.old'") == warnings
+    ahead = worker(after)
+    ahead.round()
+    assert {it.pattern for it in client.list_subscriptions()} == {*after, *stays}
+    back.leave()
+    ahead.round()
+    assert {it.pattern for it in client.list_subscriptions()} == {*after}
 
 
 def test_a_release_holds_until_its_last_worker_is_gone(client):

@@ -10,6 +10,7 @@ import type { Hook, Logger } from "./tasks/registry.js";
 import type { QueueSettings } from "./tasks/settings.js";
 import { type AnyTask, type Handler, Task, type TaskOptions } from "./tasks/task.js";
 import { isInJob } from "./worker/marks.js";
+import { findLeftBehind, findShared, tellShared } from "./worker/neighbours.js";
 import { Register } from "./worker/register.js";
 import { findRenames, noteRenames } from "./worker/renames.js";
 import { Worker, type WorkOptions } from "./worker/worker.js";
@@ -108,11 +109,12 @@ export class App {
     for (const { store } of declarationsOf(this)) await store();
     await declareTasks(this, this.handled());
     await noteRenames(this);
+    await tellShared(this);
   }
 
   /** How the app's queues differ from what it declares. It changes nothing, and needs the permission `read`. Throws `CallError`. */
   async drift(): Promise<Drift[]> {
-    return [...(await driftOf(this)), ...(await findRenames(this))];
+    return [await driftOf(this), await findRenames(this), await findShared(this), await findLeftBehind(this)].flat();
   }
 
   /** Runs jobs until SIGTERM or SIGINT. It outlasts outages, but throws `CallError` if the cluster refuses the worker from its start. */

@@ -46,11 +46,11 @@ test("a rolling deploy, an old worker that restarts, and a rollback", async () =
   const stopOld = await release("old", { maxLeased: 1 }).start();
   assert.equal(await stored(), "manual,old old 1");
   const stopNew = await release("new").start();
-  assert.equal(await stored(), "manual,new new 9");
+  assert.equal(await stored(), "manual,new new,old 9");
 
   const restarted = release("old", { maxLeased: 1 });
   await restarted.once();
-  assert.equal(await stored(), "manual,new new 9");
+  assert.equal(await stored(), "manual,new new,old 9");
   assert.match(restarted.log.join(), /keeps the settings and schedules of a newer release/);
 
   await stopNew();
@@ -64,25 +64,46 @@ test("a deploy says once what it has deleted", async () => {
   const stopOld = await release("old").start();
   const { start, log } = release("new");
   const stopNew = await start();
+  await stopOld();
   await until("the old note is gone", async () => (await notes()).filter(({ key }) => key.startsWith("stored/")).length === 1);
-  await Promise.all([stopOld(), stopNew()]);
+  await stopNew();
   assert.deepEqual(log.join().match(/deleted the \w+/g), ["deleted the schedule", "deleted the subscription"]);
 });
 
-test("a topic that is renamed while old workers run warns, unless the new pattern covers it", async () => {
-  for (const [version, oldRuns, warnings] of [
-    ["new", true, 1],
-    ["new", false, 0],
-    ["*", true, 0],
+test("a renamed topic stays subscribed while old workers run, unless the new pattern covers it", async () => {
+  for (const [version, oldRuns, topics] of [
+    ["new", true, "new,old"],
+    ["new", false, "new"],
+    ["*", true, "*"],
   ] as const) {
-    const { release } = shop();
+    const { release, stored } = shop();
     const stopOld = await release("old").start();
     if (!oldRuns) await stopOld();
-    const { once, log } = release(version);
-    await once();
-    await stopOld();
-    assert.equal(log.filter((line) => line.includes("has lost the topic")).length, warnings);
+    const stopNew = await release(version).start();
+    assert.equal(await stored(), `${version} ${topics} 0`);
+    await Promise.all([stopOld(), stopNew()]);
   }
+});
+
+test("drift shows a subscription that another app shares, and one that a moved subscriber has left behind", async () => {
+  const { operator, name: queue, release } = shop();
+  const drift = async (of: ReturnType<typeof release>, text: string) =>
+    (await of.app.drift()).flatMap((it) => (it.message.includes(text) ? it.queue : []));
+  const stop = await release("paid").start();
+  const [other, moved] = [release("paid", {}, { name: `${queue}-other` }), release("paid", {}, { queue: `${queue}-own` })];
+  await other.app.declare();
+  assert.match(other.log.join(), /a queue of its own/);
+  assert.deepEqual([await drift(other, "a queue of its own"), await drift(moved, "ftqueue unsubscribe")], [[queue], []]);
+  await stop();
+  assert.deepEqual(await drift(moved, "ftqueue unsubscribe"), [queue]);
+  await operator.client.call("Unsubscribe", { queue, pattern: `${queue}.paid` });
+  assert.deepEqual(await drift(moved, "ftqueue unsubscribe"), []);
+});
+
+test("a subscriber's failure handler warns that events do not fire it", () => {
+  const { app, log } = newApp(cluster.options);
+  app.task("audit", () => {}, { topics: ["paid"], onFailure() {} });
+  assert.match(log.join(), /does not run for events/);
 });
 
 test("settings return to their values from beneath an override, and the notes are those of Python", async () => {

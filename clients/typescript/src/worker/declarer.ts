@@ -7,6 +7,7 @@ import type { Registry } from "../tasks/registry.js";
 import type { AnyTask } from "../tasks/task.js";
 import { millis, sleep } from "../time.js";
 import { Missing } from "./missing.js";
+import { tellShared } from "./neighbours.js";
 import { Release } from "./release.js";
 import { noteRenames } from "./renames.js";
 import type { Settler } from "./settler.js";
@@ -54,7 +55,10 @@ export class Declarer {
     }
     await (this.#release?.begin() ?? this.#missing.declare(ofRelease));
     await this.#declareTasks();
-    if (this.declares && !this.#release?.hasFailed) await noteRenames(this.app, this.queues);
+    if (this.declares && !this.#release?.hasFailed) {
+      await noteRenames(this.app, this.queues);
+      await tellShared(this.app);
+    }
     for (const task of own) await this.#warnIfCapped(task);
     if (this.app.isCurrent) await this.#warnIfOlder();
   }

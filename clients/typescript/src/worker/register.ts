@@ -18,6 +18,7 @@ import { camelCase, declaredValues, isDuration, requestOf, snakeCase, storedValu
 import { pages } from "../tasks/tree.js";
 import { DAY } from "../time.js";
 
+export const PREFIX = "ftqueue.releases.";
 export const KEEP_KEYS = ["keep_keys", "key_window"];
 const MOST_READ = 20_000;
 const NEEDED = {
@@ -57,8 +58,11 @@ export function newNote(kind: Kind | "tasks" | "moves", name: string, fields: ob
 export class Register {
   readonly queue: string;
 
-  constructor(private readonly app: Registry) {
-    this.queue = shortened(`ftqueue.releases.${app.name}`);
+  constructor(
+    private readonly app: Registry,
+    name = app.name,
+  ) {
+    this.queue = shortened(`${PREFIX}${name}`);
   }
 
   async write(notes: NewItemInput[]): Promise<void> {

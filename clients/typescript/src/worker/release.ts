@@ -16,6 +16,7 @@ import { matches } from "../tasks/subscriber.js";
 import { MINUTE } from "../time.js";
 import { makeUp } from "./firings.js";
 import type { Missing } from "./missing.js";
+import { ofOtherApps } from "./neighbours.js";
 import { Orphans } from "./orphans.js";
 import { KEEP_KEYS, keyOf, type Note, type Notes, newNote, Register } from "./register.js";
 
@@ -175,11 +176,20 @@ export class Release {
     const changing = due.filter((queue) => listed(othersOf(queue)) !== listed([this.#namesIn(queue)]));
     const order = [...due.filter((queue) => !changing.includes(queue)), ...changing];
     const staying = notes.stored.filter(({ queue }) => !due.includes(queue) && !this.#claims.includes(queue));
+    // A subscriber can have moved to one of these.
+    const gained = due.flatMap((queue) =>
+      this.#namesIn(queue).patterns.filter((it) => !patternsIn(othersOf(queue)).includes(it)),
+    );
     for (const queue of order) if (this.#claims.includes(queue)) await this.#store(queue, notes.setting, staying);
     for (const queue of order.reverse()) {
-      // A subscription stays while its successor is refused, so a later round needs its note.
-      const spared = this.missing.patterns;
-      const undone = await this.#undo(queue, othersOf(queue), notes.setting, running, spared);
+      const own = this.#namesIn(queue).patterns;
+      const successors = [...own, ...gained];
+      // A running release can still publish to a topic in whose place the queue gains another.
+      const before = othersOf(queue).filter((note) => running.has(note.release) && own.some((it) => !note.patterns.includes(it)));
+      const renamed = patternsIn(before).filter((lost) => !successors.some((it) => matches(it, lost)));
+      // A subscription stays while its successor is refused, or its old name is in use. A later round needs its note.
+      const spared = [...this.missing.patterns, ...renamed];
+      const undone = await this.#undo(queue, othersOf(queue), notes.setting, running, spared, successors);
       for (const { id } of undone) this.#undone.add(id);
       const over = undone.filter(({ patterns }) => !patterns.some((it) => spared.includes(it)));
       // A worker of another release may be storing at this moment. So its notes stay for one more round.
@@ -218,7 +228,14 @@ export class Release {
   }
 
   /** Removes what only other releases have declared for the queue. Returns the notes that it has undone. */
-  async #undo(queue: string, others: Note[], earlier: Note[], running: Set<string>, spared: string[]): Promise<Note[]> {
+  async #undo(
+    queue: string,
+    others: Note[],
+    earlier: Note[],
+    running: Set<string>,
+    spared: string[],
+    successors: string[],
+  ): Promise<Note[]> {
     const [{ app }, register] = [this, this.#register];
     const { schedules, patterns } = this.#namesIn(queue);
     const [settings, noted] = [register.settingsOf(queue), earlier.filter((note) => note.queue === queue)];
@@ -243,15 +260,16 @@ export class Release {
       // A deleted one can have made a new one take a spare key.
       const keyed = app.schedules.filter((it) => it.queue === queue && it.item?.key && deleted.size);
       for (const schedule of keyed) await storeSchedule(app, schedule).catch(ignore("RESOURCE_EXHAUSTED"));
-      for (const pattern of new Set(others.flatMap((note) => note.patterns).filter((it) => !patterns.includes(it)))) {
-        if (spared.includes(pattern)) continue;
-        await app.client.call("Unsubscribe", { queue, pattern }).catch(ignore("NOT_FOUND"));
-        if (news.some((note) => note.patterns.includes(pattern))) tell(`subscription ${pattern}`);
-        if (news.some((note) => running.has(note.release) && isRenamed(pattern, note.patterns, patterns))) {
-          const what = `${queue} has lost the topic ${pattern}, and has gained another while older workers run`;
-          const cure = "the events that they still publish are lost: subscribe to both topics for one deploy";
-          app.logger.warn(oneLine(`${what}. If that is a rename, ${cure}`));
-        }
+      const lost = patternsIn(others).filter((it) => !patterns.includes(it) && !spared.includes(it));
+      const neighbours = lost.length ? await ofOtherApps(app) : [];
+      const handled = patternsIn(others.filter(({ release }) => running.has(release)));
+      for (const pattern of lost) {
+        const other = neighbours.find((it) => it.queue === queue && it.pattern === pattern);
+        if (other) app.logger.warn(oneLine(`${queue} stays subscribed to '${pattern}' for the app '${other.name}'`));
+        if (other || !(await app.client.call("Unsubscribe", { queue, pattern }).catch(ignore("NOT_FOUND")))?.removed) continue;
+        tell(`subscription ${pattern}`);
+        if (this.#claims.includes(queue) && !handled.includes(pattern))
+          await this.#orphans.cancelEvents(queue, pattern, successors);
       }
       for (const note of outdated) await register.restore(note);
     } catch (error) {
@@ -262,8 +280,6 @@ export class Release {
   }
 }
 
-/** Whether a queue gains a pattern in place of a lost one. A wider one loses no events. */
-function isRenamed(lost: string, before: string[], now: string[]): boolean {
-  const isCovered = now.some((it) => it.endsWith("*") && matches(it, lost));
-  return before.includes(lost) && !isCovered && now.some((it) => !before.includes(it));
+function patternsIn(notes: Note[]): string[] {
+  return [...new Set(notes.flatMap(({ patterns }) => patterns))];
 }

@@ -1,6 +1,7 @@
 """`--declare --check`: how the cluster differs from what an app declares. It only reads."""
 
 import math
+import shlex
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
@@ -9,7 +10,7 @@ from .._plain.session import Session
 from .._plain.steps import Steps
 from ..errors import NotFound
 from ..values import NewItem, Queue, QueueSettings, Schedule
-from . import results
+from . import neighbours, results
 from .cron import check_cron
 from .declared import Declared, names_of
 from .host import TaskFacts
@@ -20,7 +21,7 @@ from .undo import RATES, rate_value, values_of
 
 
 class Difference(NamedTuple):
-    """`is_drift` says whether `--declare` would change it."""
+    """`is_drift` says whether it needs mending, by `--declare` unless the text says how."""
 
     queue: str
     text: str
@@ -44,6 +45,10 @@ def differences(
         found += yield from _of_schedules(session, name, declared)
         found += yield from _of_subscriptions(session, name, declared.subscriptions(name))
     found += [Difference(*each) for each in (yield from Renames(session, declared, tasks, served).find())]
+    found += [Difference(*each) for each in (yield from neighbours.shared(session, declared, served))]
+    for name, pattern, is_idle in (yield from neighbours.left_behind(session, declared, all_queues)):
+        cure = f"if its task has moved, run `ftqueue unsubscribe {shlex.join([name, pattern])}`, or this queue fills up"
+        found.append(Difference(name, f"subscription {pattern!r}: only another release has it; {cure}", is_idle))
     for rule in rules_of(session, declared, tasks, served):
         for name, changes in (yield from rule.changes()).items():
             found += [Difference(name, f"{rule.field} of the task {task!r} differs") for task in sorted(changes)]

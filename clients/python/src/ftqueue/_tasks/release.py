@@ -10,15 +10,14 @@ import contextlib
 import functools
 import logging
 import random
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from datetime import datetime, timedelta
-from typing import Any
 
 from .._plain import queues, topics
 from .._plain.session import Session
 from .._plain.steps import Steps, run_async
 from ..errors import Denied, Error, Full, InvalidRequest, NotFound, Unsupported
-from . import events, firings, undo
+from . import events, firings, neighbours, undo
 from .declared import Declared, names_of
 from .missing import Missing
 from .orphans import Orphans
@@ -37,10 +36,6 @@ _LANGUAGE = "py-"
 _TWICE = (
     "queue %r also has the %s %r, from another release. If that task has moved to %r, its jobs are sent twice: "
     "keep the old queue in the app, with app.queue"
-)
-_RENAMED = (
-    "queue %r has lost the topic %r, and has gained another while older workers run. If that is a rename, "
-    "the events that they still publish are lost: subscribe to both topics for one deploy"
 )
 
 _Notes = dict[str, list[Note]]
@@ -181,21 +176,29 @@ class Release:
         until it has. So the queues that change are stored last, and undone first.
         """
 
-        def changes(queue: str) -> bool:
-            others = [note.fields for note in stored[queue] if note.fields["release"] != self._id]
-            before = {name for it in others for name in (*it["schedules"], *it.get("patterns", ()))}
-            return before != {*self._declared.schedules(queue), *self._declared.patterns(queue)}
+        def before(queue: str, field: str) -> set[str]:
+            return {
+                name for it in stored[queue] if it.fields["release"] != self._id for name in it.fields.get(field, ())
+            }
 
+        def changes(queue: str) -> bool:
+            names = before(queue, "schedules") | before(queue, "patterns")
+            return names != {*self._declared.schedules(queue), *self._declared.patterns(queue)}
+
+        # A subscriber can have moved to one of these.
+        gained = [it for queue in due for it in self._declared.patterns(queue) if it not in before(queue, "patterns")]
         due = sorted(due, key=changes)
         staying = [note for queue in stored.keys() - {*due, *self._claims} for note in stored[queue]]
         for queue in due:
             if queue in self._claims:
                 yield from self._store(queue, earlier, staying)
         for queue in reversed(due):
-            undone = yield from self._undo(queue, stored[queue], earlier, running)
+            successors = [*self._declared.patterns(queue), *gained]
+            spared = self._missing.patterns() | self._renamed(queue, stored[queue], running, successors)
+            undone = yield from self._undo(queue, stored[queue], earlier, running, spared, successors)
             self._undone.update(note.id for note in undone)
-            # A subscription stays while its successor is refused, so a later round needs its note.
-            over = [it for it in undone if self._missing.patterns().isdisjoint(it.fields.get("patterns", ()))]
+            # A subscription stays while its successor is refused, or its old name is in use. A later round needs its note.
+            over = [it for it in undone if spared.isdisjoint(it.fields.get("patterns", ()))]
             # A worker of another release may be storing at this moment. So its notes stay for one more round.
             yield from self._register.remove(it for it in over if len(running) == 1 or it.id in self._seen)
             self._pending.discard(queue)
@@ -218,10 +221,18 @@ class Release:
                 for name in set(names[field]).intersection(note.fields.get(field, ())):
                     log.warning(_TWICE, note.fields["queue"], kind, name, queue)
 
-    def _undo(self, queue: str, stored: list[Note], earlier: list[Note], running: set[str]) -> Steps[list[Note]]:
+    def _undo(
+        self,
+        queue: str,
+        stored: list[Note],
+        earlier: list[Note],
+        running: set[str],
+        spared: set[str],
+        successors: list[str],
+    ) -> Steps[list[Note]]:
         """Removes what only other releases have declared for the queue. Returns the notes that it has undone."""
         session, schedules = self._session, list(self._declared.schedules(queue))
-        patterns = {*self._declared.patterns(queue), *self._missing.patterns()}
+        patterns = {*self._declared.patterns(queue), *spared}
         settings = names_of(self._declared.settings.get(queue, {}))
         noted = {note.fields["setting"]: note for note in earlier if note.fields["queue"] == queue}
         others = [note for note in stored if note.fields["release"] != self._id]
@@ -244,20 +255,29 @@ class Release:
             if removed:
                 yield from self._orphans.cancel()
                 yield from self._missing.store(*self._declared.keyed_schedules(session, queue))
-            for pattern in {it for note in others for it in note.fields.get("patterns", ())}.difference(patterns):
-                yield from topics.unsubscribe(session, queue, pattern)
-                if any(pattern in it.get("patterns", ()) for it in fresh):
+            lost = _patterns(others) - patterns
+            for other in (yield from neighbours.of_other_apps(session, app)) if lost else ():
+                if other.queue == queue and other.pattern in lost:
+                    lost.remove(other.pattern)
+                    log.warning("queue %r stays subscribed to %r for the app %r", queue, other.pattern, other.app)
+            handled = _patterns(it for it in others if it.fields["release"] in running)
+            for pattern in lost:
+                if (yield from topics.unsubscribe(session, queue, pattern)):
                     log.info("unsubscribed queue %r from %r: app %r no longer handles it", queue, pattern, app)
-                if any(it["release"] in running and self._renames(queue, pattern, it) for it in fresh):
-                    log.warning(_RENAMED, queue, pattern)
+                    if queue in self._claims and pattern not in handled:
+                        yield from self._orphans.cancel_events(queue, pattern, successors)
             for note in outdated:
                 yield from undo.restore(session, note)
         except (Denied, InvalidRequest) as error:
             log.warning("queue %r can keep old schedules and settings: %s", queue, error)
         return others + outdated
 
-    def _renames(self, queue: str, lost: str, other: Mapping[str, Any]) -> bool:
-        """Whether the queue gains a pattern in place of one of another release. A wider one loses no events."""
-        before, now = other.get("patterns", ()), self._declared.patterns(queue)
-        is_covered = any(it.endswith("*") and events.matches(it, lost) for it in now)
-        return lost in before and not is_covered and any(it not in before for it in now)
+    def _renamed(self, queue: str, stored: list[Note], running: set[str], successors: list[str]) -> set[str]:
+        """The patterns of running releases in whose place the queue gains another. Those releases can still publish there."""
+        own = set(self._declared.patterns(queue))
+        before = _patterns(it for it in stored if it.fields["release"] in running and own - _patterns([it]))
+        return {lost for lost in before if not any(events.matches(it, lost) for it in successors)}
+
+
+def _patterns(notes: Iterable[Note]) -> set[str]:
+    return {pattern for note in notes for pattern in note.fields.get("patterns", ())}

@@ -18,7 +18,7 @@ from ..client import AsyncClient, Client
 from ..errors import Error
 from ..leases import LeaseKeeper
 from ..values import Item, Seconds
-from . import start
+from . import neighbours, start
 from .declared import Declared
 from .health import serve_health
 from .host import GRACE, Host
@@ -239,6 +239,7 @@ class Worker:
         self._rules = [asyncio.create_task(rule.keep()) for rule in (handlers, attempts)]
         if self._declared and not (release and release.has_failed):
             await run_async(Renames(session, code, self._tasks, self._queues).note())
+            await run_async(neighbours.tell(session, code, self._queues))
         await self._settler.persist(lambda: run_async(start.check_attempts(session, code, own)))
         if code.has_new_defaults and not self._settler.has_started:
             await run_async(start.check_release(session, self._queues[0]))
