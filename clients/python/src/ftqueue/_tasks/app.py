@@ -7,12 +7,14 @@ import signal
 from collections.abc import Callable, Coroutine, Iterator, Mapping
 from typing import Any, ClassVar, Concatenate, Literal, ParamSpec, TypeVar, Unpack, overload
 
+from .. import _log_queue, _pipes
 from .._flows.values import ON_FAILURE
 from .._plain import topics
 from .._plain.settings import ClientOptions, Endpoints
 from .._plain.steps import run, run_async
 from ..client import AsyncClient, Client
 from ..values import ItemOptions, NewItem, Published, QueueSettings, Seconds
+from . import neighbours
 from .declared import Declared
 from .drift import Difference, differences
 from .events import new_event
@@ -246,6 +248,7 @@ class App:
         for rule in rules_of(self.client._session, self._declared, self.tasks, self._queues()):
             run(rule.declare())
         run(Renames(self.client._session, self._declared, self.tasks, self._queues()).note(accept=True))
+        run(neighbours.tell(self.client._session, self._declared, self._queues()))
         for queue in self._all_queues() if prune else ():
             run(self._declared.prune(self.client._session, queue))
         if self._declared.has_new_defaults:
@@ -262,6 +265,8 @@ class App:
             ftqueue.Error: The cluster refuses the worker. If the cluster is merely down, the worker keeps trying.
                 With the reason `JOBS_HANG`, jobs that do not stop have all its slots.
         """
+        _pipes.outlive_readers()
+        _log_queue.start()
         if App._as_child and await App._as_child(self, options):
             return
         worker = self._worker(options)
@@ -271,6 +276,7 @@ class App:
         async with self._lifespan.running(worker.threads_for_hooks()):
             with contextlib.nullcontext() if stop else handle_signals(worker):
                 await worker.run(stop)
+        _log_queue.flush()
 
     def run(self, **options: Unpack[WorkOptions]) -> None:
         """`work` for a program without an event loop."""
