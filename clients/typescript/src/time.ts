@@ -9,11 +9,12 @@ const UNITS: Record<string, number> = { ms: 1, s: 1000, m: MINUTE, h: HOUR, d: D
 // Node fires a longer timer at once.
 const LONGEST_TIMER = 2 ** 31 - 1;
 
-export function millis(duration: Duration): number {
+export function millis(duration: Duration, option?: string): number {
   const [, count, unit = ""] = /^([\d.]+)(ms|s|m|h|d)$/.exec(String(duration)) ?? [];
   const value = typeof duration === "number" ? duration : Number(count) * Number(UNITS[unit]);
-  if (!(value >= 0)) throw new RangeError(`${duration} is no duration: give milliseconds from 0, or a text such as "30s"`);
-  return value;
+  if (value >= 0) return value;
+  const given = (option ? `${option}: ` : "") + (typeof duration === "string" ? `"${duration}"` : duration);
+  throw new RangeError(`${given} is no duration: give milliseconds from 0, or a text such as "30s"`);
 }
 
 /** A wait is often the time until a deadline, which can have passed. */

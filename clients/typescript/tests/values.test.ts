@@ -125,7 +125,11 @@ test("the compiler and the package refuse wrong uses", async () => {
   // @ts-expect-error: no such option
   await assert.rejects(mail.send({ to: "" }, { attempts: 3 }), /no option 'attempts'/);
   // @ts-expect-error: no such unit
-  await assert.rejects(mail.send({ to: "" }, { delay: "5 minutes" }), /no duration/);
+  await assert.rejects(mail.send({ to: "" }, { delay: "5 minutes" }), /delay: "5 minutes" is no duration/);
+  // @ts-expect-error: no unit
+  assert.throws(() => app.task("limited", { timeLimit: "30" }), /timeLimit: "30" is no duration/);
+  for (const name of ["dueTime", "key", "group", "queue"])
+    await assert.rejects(mail.send({ to: "" }, { [name]: 5 }), new RegExp(`${name} takes a (Date|string).*, not 5`));
   // @ts-expect-error: no such field
   await assert.rejects(app.client.call("Push", { name: "" }), /no field 'name'/);
   // @ts-expect-error: not a string

@@ -57,16 +57,25 @@ export interface Outgoing extends Omit<BatchInput, "items"> {
 export function newItem<A>(args: A, options: JobOptions<A>, stored = args): Outgoing["item"] {
   if (!isData(args)) throw new TypeError("the arguments must be a plain object, such as { user: 7 }");
   const { dueTime, priority, replace } = options;
-  const [delay, ttl] = [options.delay, options.ttl].map((time) => (time === undefined ? time : millis(time)));
-  const [key, group] = [options.key, options.group].map(
-    (name) => name && shortened(typeof name === "function" ? name(args) : name),
-  );
+  if (dueTime && !dueTime.toISOString) throw wrongType("dueTime", "a Date", dueTime);
+  if (options.queue && typeof options.queue !== "string") throw wrongType("queue", "a string", options.queue);
+  const [delay, ttl] = (["delay", "ttl"] as const).map((it) => (options[it] === undefined ? undefined : millis(options[it], it)));
+  const [key, group] = (["key", "group"] as const).map((option) => {
+    const given = options[option];
+    const name = typeof given === "function" ? given(args) : given;
+    if (given && typeof name !== "string") throw wrongType(option, "a string, or a function that returns one", name);
+    return name && shortened(name);
+  });
   const headers = { ...options.headers };
   // A job can pass on its own headers, but these describe only itself.
   for (const own of ["task", LABEL, BATCH, TYPED]) delete headers[own];
   const { plain, typed } = pack(stored as Fields);
   if (typed) headers[TYPED] = typed;
   return { body: write(plain), headers, delay, dueTime, ttl, priority, key, replace, group };
+}
+
+function wrongType(option: string, takes: string, value: unknown): TypeError {
+  return new TypeError(`${option} takes ${takes}, not ${typeof value === "string" ? `"${value}"` : value}`);
 }
 
 /** The arguments of a job; for a batch, those of its last task. `undefined` unless the body is a JSON object. */

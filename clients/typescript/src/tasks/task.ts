@@ -92,7 +92,7 @@ export class Task<A extends object, R = void> {
     if (Object.values(options.revive ?? {}).some((kind) => kind !== "bigint" && kind !== "date")) {
       throw new TypeError('revive takes "bigint" or "date" for each name');
     }
-    for (const time of [options.timeLimit, options.keepResult]) millis(time ?? 0);
+    for (const name of ["timeLimit", "keepResult"] as const) millis(options[name] ?? 0, name);
     this.#app = app;
   }
 
@@ -107,6 +107,10 @@ export class Task<A extends object, R = void> {
         oneLine(`the group and replace of the task '${this.name}' do not hold for events: give them to publish`),
       );
     if (onFailure) {
+      if (this.options.topics?.length)
+        this.#app.logger.warn(
+          oneLine(`the onFailure of the task '${this.name}' does not run for events, because those name no task`),
+        );
       if (Buffer.byteLength(this.name + ON_FAILURE) > 100)
         throw new RangeError("with onFailure, a task's name can have 89 bytes");
       this.failureTask = new Task<object, unknown>(this.#app, this.name + ON_FAILURE, this.queue, {
