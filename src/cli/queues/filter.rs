@@ -74,6 +74,10 @@ pub(super) enum Simple<'a> {
 }
 
 impl FilterArguments {
+    pub(super) fn task(&self) -> Option<&str> {
+        self.task.as_deref()
+    }
+
     pub(super) fn state(&self) -> Option<ItemState> {
         ItemState::ALL.into_iter().find(|state| Some(state.name()) == self.state.as_deref())
     }

@@ -9,6 +9,7 @@ use super::bulk::{Bulk, ConsentArguments, jobs_in, refused};
 use super::filter::{FILTER, FilterArguments, Simple};
 use super::letters::{Letters, Places, stay_in};
 use super::prefix::{self, Target, TargetArguments};
+use super::tasks::hint_at_events;
 use super::{Caller, interruptible, jobs, named, names, queue_name, schedule, subscriptions, tell};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
@@ -74,6 +75,7 @@ pub(crate) struct PurgeArguments {
 /// Runs `purge`.
 pub(super) async fn purge(arguments: PurgeArguments) -> io::Result<Exit> {
     let mut bulk = arguments.queue.bulk(Change::Remove);
+    hint_at_events(&bulk.caller, bulk.queue, &arguments.filter).await;
     if arguments.with_dead_letters {
         // This changes nothing, so a signal may end the process.
         bulk.letters = match letters_of(&bulk, &arguments.filter).await {

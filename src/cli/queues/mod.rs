@@ -43,6 +43,7 @@ mod workers;
 use std::future::Future;
 use std::io::{self, Write as _};
 use std::pin::Pin;
+use std::time::Duration;
 
 use clap::Subcommand;
 use serde::Serialize;
@@ -56,6 +57,9 @@ use super::stop::signals::Signals;
 use crate::client::{CallError, Client};
 use crate::model::operation::work::limits::MAX_NAME;
 use crate::model::text::{shown_apart, shown_json};
+
+/// How long the calls for a hint can delay a command.
+const HINT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The commands for work queues.
 #[derive(Subcommand, Debug)]

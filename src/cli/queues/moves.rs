@@ -9,6 +9,7 @@ use super::bulk::jobs_in;
 use super::filter::{FilterArguments, Simple};
 use super::manage::QueueArguments;
 use super::retry::tell_of_skipped;
+use super::tasks::hint_at_events;
 use super::{Caller, flows, jobs, named, names, queue_name, tell};
 use crate::cli::exit::Exit;
 use crate::cli::output::progress::Progress;
@@ -69,6 +70,7 @@ pub(super) async fn run(
         tell(why);
         return Ok(Exit::Usage);
     }
+    hint_at_events(&caller, name, &filter).await;
     // After this, a queue that is missing is the target.
     let (count, selected) = match choose(&caller, name, &filter, limit).await {
         Ok(chosen) => chosen,

@@ -10,6 +10,7 @@ use super::filter::{FILTER, FilterArguments, Simple};
 use super::json::{ItemRecord, since_1970};
 use super::letters::Places;
 use super::tables::table;
+use super::tasks::hint_at_events;
 use super::{Caller, flows, named, names, print, queue_name, tell};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
@@ -77,6 +78,7 @@ pub(super) async fn run(arguments: PeekArguments) -> io::Result<Exit> {
         return Ok(Exit::Usage);
     }
     let caller = Caller::new(&arguments.connection, arguments.output);
+    hint_at_events(&caller, &arguments.queue, &arguments.filter).await;
     let mut rows = Vec::new();
     let show = |job: &Job| {
         // Every id that is listed must be one of the named queue: scripts pass them on to other commands.

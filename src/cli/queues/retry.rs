@@ -8,6 +8,7 @@ use super::bulk::{Bulk, ConsentArguments, jobs_in};
 use super::filter::{FILTER, FilterArguments, Simple};
 use super::letters::{self, Places, left_in};
 use super::manage::QueueArguments;
+use super::tasks::hint_at_events;
 use super::{flows, interruptible, jobs, retry_failed, tell};
 use crate::cli::exit::Exit;
 use crate::client::{CallError, Cause, Change, Client, Filter, FlowAction, ItemState, Selection};
@@ -73,6 +74,7 @@ pub(crate) struct RetryArguments {
 pub(super) async fn retry(arguments: RetryArguments) -> io::Result<Exit> {
     let bulk = arguments.queue.bulk(if arguments.now { Change::RetryNow } else { Change::Retry });
     let (caller, queue) = (bulk.caller.clone(), bulk.queue);
+    hint_at_events(&caller, queue, &arguments.filter).await;
     let exit = retry_chosen(bulk, &arguments).await;
     tell_of_skipped(&caller.client);
     if matches!(exit, Ok(Exit::Ok)) && !arguments.consent.dry_run {
@@ -280,6 +282,7 @@ pub(super) async fn cancel(arguments: CancelArguments) -> io::Result<Exit> {
         tell("dead jobs cannot be cancelled: `ftqueue purge` removes them");
         return Ok(Exit::Usage);
     }
+    hint_at_events(&bulk.caller, bulk.queue, &filter).await;
     if with_children {
         let how = (FlowAction::Cancel, &[Leased, Ready, Delayed][..]);
         return flows::change_chosen(&bulk, how, (&ids, &filter), consent).await;

@@ -17,6 +17,7 @@ use crate::model::operation::work::job_event::{
     EventKind, JobEvent, Position, QueueTag, Stamp, Subject,
 };
 use crate::model::operation::work::limits::MAX_ANSWER;
+use crate::model::operation::work::task::NO_TASK;
 use crate::model::operation::work::{Content, State, StateSet};
 use crate::net::proto::{self, JournalGap, ListEventsResponse};
 
@@ -150,12 +151,13 @@ impl Search {
 
     fn matches(&self, (stamp, subject, event): &Found<'_>) -> bool {
         let filter = &self.filter;
+        let name = if event.task.is_empty() { NO_TASK.as_bytes() } else { event.task };
         subject.queue == self.queue
             && self.id.is_none_or(|id| id == event.id)
             && self.kind.is_none_or(|kind| kind == event.kind)
             && self.token.is_none_or(|token| (subject.position >= token) == self.oldest_first)
             && filter.allows_names(event.group, event.key)
-            && filter.task.as_ref().is_none_or(|task| task.as_bytes() == event.task)
+            && filter.task.as_ref().is_none_or(|task| task.as_bytes() == name)
             && filter.allows_time(stamp.time)
             && event
                 .state

@@ -136,3 +136,32 @@ async fn nothing_changes_without_consent_or_with_a_wrong_filter() {
     assert_eq!(json(&cluster, &["purge", "q", "--group", "b", "--yes"])[0]["removed"], 2);
     assert_eq!(states(), json!(["dead", "dead", "ready", "delayed"]));
 }
+
+#[tokio::test]
+async fn a_filter_by_task_tells_how_to_choose_the_events_that_it_leaves_out() {
+    let cluster = &Cluster::start_with(1, &[QUICK]).await;
+    let (client, long) = (client_of(cluster), "x".repeat(300));
+    let jobs = ["short", &long].map(|body| NewJob::new(body).header("task", "mail"));
+    send(&client, "q", jobs).await;
+    said(cluster, "subscribe q order.*");
+    let hint = "--task '(no task)'";
+    assert!(!said(cluster, "peek q --task mail").1.contains(hint));
+    said(cluster, &format!("publish order.paid short {long}"));
+    said(cluster, "set other --create");
+    for line in [
+        "peek q",
+        "events q",
+        "export q",
+        "retry q --failed",
+        "cancel q --waiting --yes",
+        "purge q --yes",
+        "move q --to other",
+    ] {
+        let (_, err) = said(cluster, &format!("{line} --task bill"));
+        assert!(err.contains("events of order.*") && err.contains(hint), "{line}: {err}");
+    }
+    assert_eq!(peek(cluster, &["--task", "(no task)"]), json!([3, 4]));
+    assert_eq!(each(&json(cluster, &["events", "q", "--task", "(no task)"]), "id"), json!([3, 4]));
+    ok(cluster, &["purge", "q", "--task", "(no task)", "--yes", "--json"]);
+    assert_eq!(peek(cluster, &[]), json!([1, 2]));
+}

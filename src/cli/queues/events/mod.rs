@@ -15,6 +15,7 @@ use self::lines::Printer;
 use self::merge::{Merged, merge};
 use super::filter::FilterArguments;
 use super::manage::QueueArguments;
+use super::tasks::hint_at_events;
 use super::{Caller, named, names, tell, timeline};
 use crate::cli::exit::Exit;
 use crate::cli::output::utc::utc;
@@ -99,6 +100,7 @@ pub(super) async fn run(arguments: EventsArguments) -> io::Result<Exit> {
         ..arguments.filter.for_events()
     };
     let (caller, mut signals) = (arguments.queue.caller(), Signals::new()?);
+    hint_at_events(&caller, &request.queue, &arguments.filter).await;
     let mut reader =
         Reader { printer: Printer::new(caller.json), caller, request, told: BTreeSet::new() };
     let read = async {

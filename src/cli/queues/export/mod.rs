@@ -19,6 +19,7 @@ use self::removal::Removal;
 use super::filter::{FilterArguments, Simple, past};
 use super::json::since_1970;
 use super::letters::Places;
+use super::tasks::hint_at_events;
 use super::{Caller, interruptible, named, names, queue_name, tell};
 use crate::cli::backup::whole_file::WholeFile;
 use crate::cli::exit::Exit;
@@ -197,6 +198,7 @@ async fn from_cluster(
 ) -> Result<(), Stop> {
     let (name, filter) = (&arguments.queue, &arguments.filter);
     let queue = caller.client.get_queue(name).await?.answer;
+    hint_at_events(caller, name, filter).await;
     let progress = arguments.progress(queue.ready + queue.leased + queue.delayed + queue.dead);
     let wanted = filter.for_items(&[]);
     from_queue(caller, (name, wanted.clone()), &progress, output, removal.as_deref_mut()).await?;
@@ -233,7 +235,8 @@ async fn from_queue(
     let mut request = FindItemsRequest {
         queue: queue.to_owned(),
         filter: Some(filter.0),
-        page_size: 1_000,
+        // A removal needs one of its 1,000 ids for its mark.
+        page_size: if removal.is_some() { 999 } else { 1_000 },
         with_places: true,
         ..FindItemsRequest::default()
     };

@@ -8,14 +8,17 @@ use std::time::SystemTime;
 
 use clap::Args;
 use serde_json::{Value, json};
+use tokio::time::timeout;
 
-use super::filter::past;
+use super::filter::{FilterArguments, past};
 use super::json::since_1970;
 use super::options::short_text;
-use super::{Caller, names, print, queue_name, subscriptions, tell};
+use super::{Caller, HINT_TIMEOUT, named, names, print, queue_name, subscriptions, tell};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
 use crate::client::Subscription;
+use crate::model::operation::work::limits::HANDLER;
+use crate::model::operation::work::task::NO_TASK;
 use crate::net::proto::{
     ListTasksRequest, ListTasksResponse, TaskChange, TaskFigures, TaskGap, TaskStatus,
 };
@@ -89,6 +92,24 @@ pub(super) async fn run(arguments: TasksArguments) -> io::Result<Exit> {
     }
     caveats.iter().for_each(|caveat| tell(caveat));
     Ok(Exit::Ok)
+}
+
+/// The cluster does not know which task handles an event, so no filter by that task finds it.
+pub(super) async fn hint_at_events(caller: &Caller, queue: &str, filter: &FilterArguments) {
+    if caller.json || filter.task().is_none_or(|it| it == NO_TASK || it.ends_with(HANDLER)) {
+        return;
+    }
+    let search = async {
+        let request = ListTasksRequest { queue: queue.to_owned(), ..Default::default() };
+        topics(caller, Some(queue), &caller.client.read(request).await.unwrap_or_default()).await
+    };
+    if let [first, others @ ..] = &timeout(HINT_TIMEOUT, search).await.unwrap_or_default()[..] {
+        tell(&format!(
+            "this leaves out the events of {}{}, which have no task: --task '{NO_TASK}' finds all jobs without one",
+            named(&first.pattern),
+            if others.is_empty() { "" } else { " and other topics" }
+        ));
+    }
 }
 
 /// The subscriptions that can explain jobs without a task. They only name rows, so a failure is ignored.

@@ -6,7 +6,7 @@ use super::Source;
 use super::answers::Item;
 use super::content::Content;
 use super::state::StateSet;
-use super::task::{OTHER_TASKS, TaskHash, TaskMark};
+use super::task::{NO_TASK, OTHER_TASKS, TaskHash, TaskMark};
 
 /// A number of up to three digits after one of these words says what went wrong, not to whom.
 const BEFORE_STATUS: [&str; 3] = ["http", "status", "code"];
@@ -104,6 +104,7 @@ impl Filter {
     /// Whether an item from `Queues::find_items` matches in its task, its headers and its body. It has a stub only if those are lost.
     pub(crate) fn allows_content(&self, content: &Content) -> bool {
         let has_task = |wanted: &str| match content.task_mark() {
+            mark if wanted == NO_TASK => mark.is_none() && content.stub().is_none(),
             Some(_) if wanted == OTHER_TASKS => true,
             Some(TaskMark::Name(name)) => name == wanted.as_bytes(),
             // The search has compared it.

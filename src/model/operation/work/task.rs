@@ -5,6 +5,8 @@ use crate::model::codec::Reader;
 
 /// Stands for the names that are not kept. A task with this very name counts among them.
 pub const OTHER_TASKS: &str = "(other)";
+/// In a filter, it stands for the jobs without a task, such as the events of topics. The state knows nothing of it.
+pub(crate) const NO_TASK: &str = "(no task)";
 /// The longest name that can be searched for, in bytes. A longer one is [`OTHER_TASKS`] everywhere.
 pub(crate) const LONGEST_TASK: usize = 1_000;
 /// The header in which the SQS port notes the task of a Celery message. Clients of SQS never see it.

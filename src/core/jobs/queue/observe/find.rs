@@ -9,6 +9,7 @@ use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::Name;
 use crate::model::operation::work::filter::{Death, Filter};
 use crate::model::operation::work::limits::{MAX_ANSWER, MAX_TOUCHED};
+use crate::model::operation::work::task::NO_TASK;
 use crate::model::operation::work::{Item, Link, State};
 
 /// How many blocked groups of a queue are compared.
@@ -28,6 +29,10 @@ impl StoredQueue {
     /// Whether an item has the filter's task. None if only its long body can tell.
     fn has_task(&self, item: &Item, filter: &Filter) -> Option<bool> {
         let Some(wanted) = &filter.task else { return Some(true) };
+        if **wanted == *NO_TASK {
+            let has_none = item.content.task_mark().is_none();
+            return (!has_none || item.content.stub().is_none()).then_some(has_none);
+        }
         self.ready().tasks.has((item.id, &item.content), wanted.as_bytes())
     }
 
