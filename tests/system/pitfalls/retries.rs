@@ -292,6 +292,50 @@ async fn a_retried_job_waits_until_its_handler_has_finished() {
 }
 
 #[tokio::test]
+async fn a_child_that_stays_dead_for_its_key_does_not_hold_back_a_flow_with_a_cancelled_child() {
+    let (cluster, client) = start().await;
+    quietly(&cluster, &["set parts --create --keep-keys 1d", "send q held other"]);
+    let held = take(&client, "q", "w", 1).await[0].lease;
+    client
+        .save(Save::new(held, 1).children("parts", [NewJob::new("keyed").key("7")]))
+        .await
+        .unwrap();
+    let other = branch(&client, "q", "parts", &["failed", "cancelled"], false).await;
+    bury(&client, "parts", 2, "no").await;
+    client.release(&[held, other], Release::failed("a child").dead()).await.unwrap();
+    quietly(&cluster, &["cancel parts 3", "send parts again --key 7"]);
+
+    let out = tells(&cluster, "retry q --failed", 0, &["left out 1 job whose key"]);
+    assert_eq!(out, "retried 1 job of q and 1 descendant\n");
+    let dead = ["q", "parts"].map(|queue| bodies(&cluster, &format!("{queue} --state dead")));
+    assert_eq!(dead, [json!(["held"]), json!(["keyed", "cancelled"])]);
+}
+
+#[tokio::test]
+async fn of_two_dead_siblings_with_one_key_the_newer_returns_and_their_parent_stays_dead() {
+    for retry in ["retry q --failed", "retry q 1 --with-children"] {
+        let (cluster, client) = start().await;
+        quietly(&cluster, &["set parts --create --keep-keys 1d", "send q root"]);
+        let root = take(&client, "q", "w", 1).await[0].lease;
+        for (number, body) in [(1, "older"), (2, "newer")] {
+            let child = NewJob::new(body).key("7");
+            client.save(Save::new(root, number).children("parts", [child])).await.unwrap();
+            // After a failure of the newer one, the older one would be a duplicate by itself.
+            match (body, retry.ends_with("--failed")) {
+                ("newer", false) => quietly(&cluster, &["cancel parts 2"]),
+                _ => bury(&client, "parts", 1, "no").await,
+            }
+        }
+        client.release(&[root], Release::failed("a child").dead()).await.unwrap();
+
+        tells(&cluster, retry, 0, &["left out 1 job whose key"]);
+        let dead = ["q", "parts"].map(|queue| bodies(&cluster, &format!("{queue} --state dead")));
+        assert_eq!(dead, [json!(["root"]), json!(["older"])], "{retry}");
+        assert_eq!(bodies(&cluster, "parts --state ready"), json!(["newer"]), "{retry}");
+    }
+}
+
+#[tokio::test]
 async fn a_retried_descendant_waits_until_its_handler_has_finished() {
     let (cluster, client) = start().await;
     quietly(&cluster, &["set leaves --create --on-failure pay", "send q root alone"]);
