@@ -5,15 +5,19 @@ use std::io::{self, Write as _};
 
 use clap::Args;
 use serde_json::{Value, json};
+use tokio::time::timeout;
 
-use super::{Caller, named, print, queue_name, tell};
+use super::{Caller, HINT_TIMEOUT, named, print, queue_name, tell};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
 use crate::cli::output::paste::quoted_visibly;
 use crate::cli::output::utc::utc;
 use crate::client::{CallError, Client};
+use crate::core::jobs::queue::Action;
 use crate::model::text::shown;
-use crate::net::proto::{ListActionsRequest, ListActionsResponse, QueueAction};
+use crate::net::proto::{
+    GetQueueReportRequest, ListActionsRequest, ListActionsResponse, QueueAction,
+};
 
 /// The most actions of an answer.
 const MOST: u32 = 1_000;
@@ -45,11 +49,16 @@ pub(crate) struct TimelineArguments {
 /// Runs `timeline`.
 pub(super) async fn run(arguments: TimelineArguments) -> io::Result<Exit> {
     let caller = Caller::new(&arguments.connection, arguments.output);
-    let list =
-        match read(&caller.client, arguments.queue.unwrap_or_default(), arguments.limit).await {
-            Ok(list) => list,
-            Err(error) => return caller.failed("timeline", &error),
-        };
+    let queue = arguments.queue.unwrap_or_default();
+    // Scripts for 0.5.0 expect only the queue that they name.
+    let places = match caller.json || queue.is_empty() {
+        true => Vec::new(),
+        false => places_of_letters(&caller.client, &queue).await,
+    };
+    let list = match read(&caller.client, (&queue, &places), arguments.limit).await {
+        Ok(list) => list,
+        Err(error) => return caller.failed("timeline", &error),
+    };
     if !list.enabled {
         tell(
             "no replica that answered keeps a job history: see --journal-keep in `ftqueue serve --help`",
@@ -70,11 +79,20 @@ pub(super) async fn run(arguments: TimelineArguments) -> io::Result<Exit> {
         );
     }
     if let Some(loss) = list.losses.first() {
-        let name = quoted_visibly(&loss.queue);
-        caller.hint(&format!(
-            "to get the jobs of {name} back from a backup:\n  ftqueue export {name} --backup FILE --purged > jobs.jsonl\n  ftqueue import {name} jobs.jsonl"
-        ));
-        caller.hint("`export --remove` counts as a purge too: to leave out earlier ones, add --purged-since TIME");
+        let [name, source] = [&loss.queue, &queue].map(|it| quoted_visibly(it));
+        caller.hint(&match places.contains(&loss.queue) {
+            true => format!(
+                "{name} holds the dead letters of {source}. If it lost any, get them back from a backup:\n  ftqueue export {name} --source {source} --backup FILE --purged > jobs.jsonl\n  ftqueue import {source} jobs.jsonl --dead"
+            ),
+            false => format!(
+                "to get the jobs of {name} back from a backup:\n  ftqueue export {name} --backup FILE --purged > jobs.jsonl\n  ftqueue import {name} jobs.jsonl"
+            ),
+        });
+        if list.more
+            || list.actions.iter().any(|it| it.queue == loss.queue && it.detail == Action::EXPORTED)
+        {
+            caller.hint("--purged also takes what `export --remove` has saved: to leave out earlier removals, add --purged-since TIME");
+        }
         if loss.kind == "deleted" {
             caller.hint("its settings, schedules and subscriptions were deleted too: first restart a worker that declares them, or set them again");
         }
@@ -84,7 +102,7 @@ pub(super) async fn run(arguments: TimelineArguments) -> io::Result<Exit> {
 
 /// The deletions of queues with this name that the caller may see, newest first. Replicas of 0.4.0 know of none.
 pub(super) async fn deletions(client: &Client, queue: &str) -> Result<Vec<QueueAction>, CallError> {
-    match read(client, queue.to_owned(), MOST).await {
+    match read(client, (queue, &[]), MOST).await {
         Err(error) if error.reason() == "METHOD_UNKNOWN" => Ok(Vec::new()),
         list => Ok(list?.actions.into_iter().filter(|it| it.kind == "deleted").collect()),
     }
@@ -92,22 +110,38 @@ pub(super) async fn deletions(client: &Client, queue: &str) -> Result<Vec<QueueA
 
 /// The last deletion of a queue, for a hint. It asks about all queues, because that is denied to nobody.
 pub(super) async fn last_deletion(client: &Client, queue: &str) -> Option<QueueAction> {
-    let list = read(client, String::new(), MOST).await.ok()?;
+    let list = read(client, ("", &[]), MOST).await.ok()?;
     list.actions.into_iter().find(|it| it.queue == queue && it.kind == "deleted")
 }
 
-/// What the replicas know together.
+/// The other queues that get this one's dead letters, as far as the caller may read them. The report needs no majority.
+async fn places_of_letters(client: &Client, queue: &str) -> Vec<String> {
+    let report = client.read(GetQueueReportRequest { name: queue.to_owned() });
+    let places = timeout(HINT_TIMEOUT, report).await.into_iter().flatten();
+    places.flat_map(|it| it.dead_letters).map(|it| it.queue).filter(|it| it != queue).collect()
+}
+
+/// What the replicas know together: all actions of a queue, and the purges of the `places` of its dead letters.
 async fn read(
     client: &Client,
-    queue: String,
+    (queue, places): (&str, &[String]),
     limit: u32,
 ) -> Result<ListActionsResponse, CallError> {
     let mut all = ListActionsResponse::default();
-    for answer in client.read_everywhere(ListActionsRequest { queue, limit }).await? {
+    let ask = |queue: &str, limit| {
+        client.read_everywhere(ListActionsRequest { queue: queue.to_owned(), limit })
+    };
+    for answer in ask(queue, limit).await? {
         all.actions.extend(answer.actions);
         all.losses.extend(answer.losses);
         all.more |= answer.more;
         all.enabled |= answer.enabled;
+    }
+    for place in places {
+        for answer in ask(place, MOST).await? {
+            all.actions.extend(answer.actions.into_iter().filter(|it| it.kind == "purged"));
+            all.losses.extend(answer.losses.into_iter().filter(|it| it.kind == "purged"));
+        }
     }
     (all.actions, all.losses) = (merged(all.actions), merged(all.losses));
     all.more |= all.actions.len() > limit as usize;

@@ -1,6 +1,8 @@
 //! "Somebody purged the wrong queue": the timeline, and the past of deleted queues.
 
-use ftqueue::testing::proto::ListActionsRequest;
+use ftqueue::testing::proto::change_items_request::Action;
+use ftqueue::testing::proto::queues_client::QueuesClient;
+use ftqueue::testing::proto::{ChangeItemsRequest, ListActionsRequest};
 use prost::Message as _;
 use serde_json::json;
 
@@ -217,4 +219,53 @@ async fn the_way_back_from_a_deletion_includes_the_settings() {
         });
         assert_eq!(hint.contains("first restart a worker"), lacks_settings, "{hint}");
     }
+}
+
+#[tokio::test]
+async fn an_export_that_removes_its_jobs_is_no_loss() {
+    let (cluster, folder) = (Cluster::start_with(1, &[QUICK]).await, tempfile::tempdir().unwrap());
+    send(&client_of(&cluster), "q", (0..1_100).map(|_| NewJob::new("x"))).await;
+    said(&cluster, &format!("export q --remove --output {}/jobs", folder.path().display()));
+    let (out, err) = said(&cluster, "timeline q");
+    let line = "q  1100 jobs purged by 127.0.0.1: saved by export --remove";
+    assert_eq!((untimed(&out), &*err), (vec![line], ""));
+
+    // The web console purges under the same conditions as an export, but saves nothing.
+    ok(&cluster, &words("send q a b"));
+    let request = ChangeItemsRequest {
+        queue: "q".to_owned(),
+        action: Action::Remove.into(),
+        ids: vec![1_101, 1_102],
+        before_lease: u64::from(u32::MAX),
+        ..Default::default()
+    };
+    QueuesClient::new(cluster.replicas[0].channel().await).change_items(request).await.unwrap();
+    let (out, err) = said(&cluster, "timeline q");
+    assert_eq!(untimed(&out), [line, "q  2 jobs purged by 127.0.0.1"]);
+    assert!(err.contains("back from a backup") && err.contains("--purged-since"), "{err}");
+}
+
+#[tokio::test]
+async fn a_purge_of_dead_letters_is_shown_for_their_source_with_a_way_back() {
+    let (cluster, folder) = (Cluster::start_with(1, &[QUICK]).await, tempfile::tempdir().unwrap());
+    let [backup, file] =
+        ["backup", "jobs"].map(|name| folder.path().join(name).display().to_string());
+    for line in ["send letters stranger", "send other a", "set q --create --dead-queue letters"] {
+        ok(&cluster, &words(line));
+    }
+    ok(&cluster, &words("send q letter"));
+    bury(&client_of(&cluster), "q", 1, "no").await;
+    for line in [&format!("backup {backup}"), "purge letters --yes", "purge other --yes"] {
+        said(&cluster, line);
+    }
+    let (out, err) = said(&cluster, "timeline q");
+    assert_eq!(untimed(&out)[1..], ["letters  2 jobs purged by 127.0.0.1"]);
+    assert_eq!(each(&json(&cluster, &words("timeline q")), "queue"), json!(["q"]));
+
+    let [export, import] =
+        ["export letters --source q --backup FILE --purged", "import q jobs.jsonl --dead"];
+    assert!(err.contains(export) && err.contains(import), "{err}");
+    std::fs::write(&file, said(&cluster, &export.replace("FILE", &backup)).0).unwrap();
+    said(&cluster, &import.replace("jobs.jsonl", &file));
+    assert_eq!(bodies(&cluster, "q"), json!(["letter"]));
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use crate::cli::output::progress::Progress;
 use crate::cli::queues::{jobs, tell};
 use crate::client::{CallError, Client};
+use crate::model::operation::work::limits::EXPORT_MARK;
 use crate::net::proto::change_items_request::Action;
 use crate::net::proto::item::State;
 use crate::net::proto::{ChangeItemsRequest, FindItemsRequest, Item};
@@ -21,7 +22,7 @@ pub(super) struct Removal {
     in_flows: u64,
 }
 
-/// Up to 1,000 saved jobs. Each takes 8 bytes.
+/// Up to 999 saved jobs. Each takes 8 bytes.
 struct Page {
     /// It has found them, in rising order.
     search: FindItemsRequest,
@@ -111,12 +112,12 @@ impl Removal {
                 let request = ChangeItemsRequest {
                     queue: page.search.queue.clone(),
                     action: Action::Remove.into(),
-                    ids,
+                    ids: [&[EXPORT_MARK], &ids[..]].concat(),
                     states: vec![*state],
                     // 0 would mean any lease.
                     before_lease: page.next_lease.max(1),
                 };
-                if !request.ids.is_empty() {
+                if !ids.is_empty() {
                     self.removed += u64::from(client.read(request).await?.changed);
                 }
                 progress.advance(saved.len());

@@ -25,16 +25,22 @@ pub(crate) struct Action {
 }
 
 impl Action {
-    /// Whether programs do this all day. A purge has a detail if it is of a single id or key.
+    /// The detail of a purge whose jobs are in a file.
+    pub(crate) const EXPORTED: &str = "saved by export --remove";
+
+    /// Whether programs do this all day. Any other detail of a purge means a single id or key.
     pub(crate) fn is_routine(&self) -> bool {
         self.is_temporary
             || is_internal(&self.queue)
-            || self.kind == "purged" && !self.detail.is_empty()
+            || self.kind == "purged" && !matches!(&*self.detail, "" | Self::EXPORTED)
     }
 
     /// Whether somebody may want its jobs back.
     pub(crate) fn is_loss(&self) -> bool {
-        matches!(self.kind, "purged" | "deleted") && self.count > 0 && !self.is_routine()
+        matches!(self.kind, "purged" | "deleted")
+            && self.count > 0
+            && !self.is_routine()
+            && self.detail != Self::EXPORTED
     }
 
     /// Once too many wait, keeps only the newest quarter, and what matters most before it.

@@ -8,6 +8,7 @@ use crate::core::jobs::queue::events::change::{overridden, values};
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::job_event::Position;
+use crate::model::operation::work::limits::EXPORT_MARK;
 use crate::model::operation::work::{
     ItemAction, JobOp, JobReply, QueueSummary, Settings, Texts, Which,
 };
@@ -111,6 +112,11 @@ fn described(work: &JobOp) -> Option<(&str, &'static str, String)> {
         JobOp::Remove { queue, which: Which::Key(_) } => (queue, "purged", "by key"),
         JobOp::Remove { queue, which: Which::Ids(ids) } if ids.len() == 1 => {
             (queue, "purged", "by id")
+        }
+        JobOp::Change { queue, action: ItemAction::Remove, selection }
+            if selection.before_lease > 0 && selection.ids.first() == Some(&EXPORT_MARK) =>
+        {
+            (queue, "purged", Action::EXPORTED)
         }
         JobOp::Remove { queue, .. } | JobOp::Change { queue, action: ItemAction::Remove, .. } => {
             (queue, "purged", "")
