@@ -2,6 +2,7 @@
 
 mod balancers;
 pub(super) mod json;
+mod pauses;
 mod queues;
 pub(super) mod resources;
 mod schedules;
@@ -17,6 +18,7 @@ use serde_json::json;
 use tokio::task::JoinSet;
 use tonic::Code;
 
+use self::pauses::Pauses;
 use super::exit::Exit;
 use super::flags::credentials::CredentialArguments;
 use super::output::screen::wrapped;
@@ -94,14 +96,15 @@ pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
     let obstacle = asked.iter().find_map(obstacle);
     let is_proxied = asked.iter().all(|(_, it)| it.as_ref().is_err_and(Failure::is_foreign));
     let source = asked.iter().find(|(_, answer)| answer.as_ref().is_ok_and(|it| it.serving));
-    let (queues, blocked) = match source {
+    let (queues, pauses, (blocked, unsearched)) = match source {
         Some((endpoint, Ok(replica))) => {
             let options = ClientOptions::default().timeout(TIMEOUT);
             let client =
                 Client::new([endpoint.clone()], options.credentials(arguments.credentials.get()));
             let queues = queues::ask(&client).await;
-            let blocked = schedules::ask(&client, replica, &queues).await;
-            (queues, blocked)
+            let pauses = Pauses::ask(&client, if arguments.json { &[] } else { &queues }).await;
+            let schedules = schedules::ask(&client, replica, &queues).await;
+            (queues, pauses, schedules)
         }
         _ => Default::default(),
     };
@@ -124,6 +127,7 @@ pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
             "queues_with_dead_jobs": queues::names(&queues, queues::has_dead_jobs),
             "queues_without_workers": queues::names(&queues, queues::lacks_workers),
             "blocked_schedules": schedules::objects(&blocked),
+            "unsearched_queues": unsearched,
             "upgrade": json::upgrade(&answers),
         });
         writeln!(out, "{}", shown_json(all.to_string()))?;
@@ -137,8 +141,8 @@ pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
             paragraphs.splice(..usize::from(told(&answers).next().is_none()), [obstacle]);
         }
         paragraphs.extend(security::cannot_start(&answers));
-        paragraphs.extend(queues::paragraphs(&queues));
-        paragraphs.extend(schedules::paragraphs(&blocked));
+        paragraphs.extend(queues::paragraphs(&queues, &pauses));
+        paragraphs.extend(schedules::paragraphs(&blocked, unsearched));
         paragraphs.iter().try_for_each(|it| writeln!(out, "{}\n", wrapped(it)))?;
         let table = if arguments.verbose { table::wide(&answers) } else { table::narrow(&answers) };
         let table = table.trim_fmt();

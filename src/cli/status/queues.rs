@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 
+use super::pauses::Pauses;
 use crate::cli::output::paste::quoted_visibly;
 use crate::cli::queues::keeps_failing;
 use crate::client::Client;
@@ -9,7 +10,7 @@ use crate::model::text::shown_apart;
 use crate::net::proto::{ListQueueStatusesRequest, QueueStatus, Stall};
 
 /// How many pages of queues are looked at, of 1,000 each.
-const PAGES: usize = 10;
+pub(super) const PAGES: usize = 10;
 /// A deploy, an autoscaler or a worker that cron starts can take some minutes. The alert `FTQueueItemsWait` waits as long.
 const UNSERVED_MS: u64 = 600_000;
 
@@ -61,7 +62,7 @@ pub(super) fn stall_objects(queues: &[QueueStatus]) -> Vec<Value> {
 }
 
 /// One for each cause.
-pub(super) fn paragraphs(queues: &[QueueStatus]) -> Vec<String> {
+pub(super) fn paragraphs(queues: &[QueueStatus], pauses: &Pauses) -> Vec<String> {
     let mut paragraphs = Vec::new();
     if let [first, others @ ..] = &names(queues, is_full)[..] {
         paragraphs.push(format!(
@@ -72,12 +73,9 @@ pub(super) fn paragraphs(queues: &[QueueStatus]) -> Vec<String> {
         ));
     }
     if let [first, others @ ..] = &names(queues, holds_jobs_back)[..] {
-        paragraphs.push(format!(
-            "Jobs of {} wait for a pause to end. If it is that of `restore --paused` or `pause --override`, \
-             `ftqueue resume {name} --restored` ends it. `ftqueue resume {name}` ends any other.",
-            first_of(first, others),
-            name = quoted_visibly(first)
-        ));
+        let cures = pauses.cures(&names(queues, holds_jobs_back));
+        paragraphs
+            .push(format!("Jobs of {} wait for a pause to end.{cures}", first_of(first, others)));
     }
     if let [first, others @ ..] = &names(queues, lacks_workers)[..] {
         paragraphs.push(format!(
@@ -121,7 +119,7 @@ pub(super) fn paragraphs(queues: &[QueueStatus]) -> Vec<String> {
 }
 
 /// The advice is for the first queue, so a few others are named too.
-fn first_of(queue: &str, others: &[&str]) -> String {
+pub(super) fn first_of(queue: &str, others: &[&str]) -> String {
     let name = shown_apart(queue);
     match others {
         [] => name,

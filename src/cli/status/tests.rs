@@ -1,6 +1,6 @@
 //! What `status` shows of each replica, and of queues.
 
-use super::{queues, security, space, table};
+use super::{Pauses, queues, security, space, table};
 use crate::net::proto::{QueueStatus, Security, Usage};
 use crate::server::monitor::diagnosis::tests::cluster;
 
@@ -63,7 +63,7 @@ fn a_queue_is_named_once_its_jobs_have_had_no_worker_for_long() {
         queue("paused", "paused", Some(60), None),
     ];
     assert_eq!(queues::names(&all, queues::lacks_workers), ["forgotten", "left"]);
-    let text = queues::paragraphs(&all).concat();
+    let text = queues::paragraphs(&all, &Pauses::default()).concat();
     assert!(text.starts_with("Jobs of forgotten and left have waited for 10"), "{text}");
 }
 

@@ -80,6 +80,27 @@ async fn status_names_full_queues_and_pauses_that_hold_jobs_back() {
 }
 
 #[tokio::test]
+async fn status_names_the_command_that_ends_each_kind_of_pause() {
+    let cluster = &Cluster::start_with(1, &[QUICK]).await;
+    for line in ["send both a", "send forced a", "send plain a", "pause plain", "pause both"] {
+        ok(cluster, &words(line));
+    }
+    for line in
+        ["pause both --override", "pause forced --override", "set plain --override --max-leased 1"]
+    {
+        said(cluster, line);
+    }
+    let text = ok(cluster, &["status"]).replace('\n', " ");
+    let advice = text.split('`').filter_map(|it| it.strip_prefix("ftqueue resume "));
+    let advice = Vec::from_iter(advice);
+    assert_eq!(advice, ["plain", "forced --restored", "both --restored", "both"], "{text}");
+    for arguments in advice {
+        said(cluster, &format!("resume {arguments}"));
+    }
+    assert_eq!(json(cluster, &["status"])[0]["paused_queues"], json!([]));
+}
+
+#[tokio::test]
 async fn status_and_queues_name_jobs_that_fail_or_are_dead() {
     let cluster = &Cluster::start_with(1, &[QUICK]).await;
     let client = &client_of(cluster);

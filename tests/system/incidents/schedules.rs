@@ -62,3 +62,19 @@ async fn delete_says_that_a_declared_schedule_returns() {
     assert!(unmarked.starts_with("if an app declares it"), "{unmarked}");
     assert_eq!(delete("--header a=b"), "");
 }
+
+#[tokio::test]
+async fn status_says_how_many_queues_it_has_not_searched_for_schedules() {
+    let cluster = &Cluster::start_with(1, &[QUICK]).await;
+    let client = &client_of(cluster);
+    for number in 0..259 {
+        send(client, &format!("q{number:03}"), [NewJob::new("x")]).await;
+    }
+    let status = || ok(cluster, &["status"]).replace('\n', " ");
+    assert!(!status().contains("not searched"));
+    ok(cluster, &words("schedule set q258 tick @yearly"));
+    // A slow machine can reach the time limit before that of 256 queues.
+    let unsearched = || json(cluster, &["status"])[0]["unsearched_queues"].as_u64();
+    until("the rest is counted", || unsearched() == Some(3)).await;
+    assert!(status().contains("not searched for blocked schedules"), "{}", status());
+}

@@ -87,12 +87,21 @@ pub(super) fn objects(blocked: &[Blocked]) -> Vec<Value> {
     blocked.iter().map(object).collect()
 }
 
-/// One for each cause.
-pub(super) fn paragraphs(blocked: &[Blocked]) -> Vec<String> {
+/// One for each cause, and one if so many queues are `unsearched`.
+pub(super) fn paragraphs(blocked: &[Blocked], unsearched: usize) -> Vec<String> {
     let mut blocked = Vec::from_iter(blocked);
     blocked.sort_by_key(|it| it.cause.word());
     let causes = blocked.chunk_by(|one, next| one.cause.word() == next.cause.word());
-    causes.map(|same| paragraph(same[0], same.len() - 1)).collect()
+    let rest = (unsearched > 0).then(|| {
+        format!(
+            "{unsearched} {} not searched for blocked schedules: the search ends after {} queues or {} s. \
+             `ftqueue schedule list` shows all schedules.",
+            if unsearched == 1 { "queue with jobs was" } else { "queues with jobs were" },
+            search::MOST_QUEUES,
+            super::TIMEOUT.as_secs()
+        )
+    });
+    causes.map(|same| paragraph(same[0], same.len() - 1)).chain(rest).collect()
 }
 
 fn paragraph(Blocked { queue, name, cause }: &Blocked, others: usize) -> String {

@@ -10,19 +10,21 @@ use crate::client::{Client, Job, Schedule, Target};
 use crate::net::proto::{QueueStatus, StatusResponse};
 
 /// How many queues are searched.
-const MOST_QUEUES: usize = 256;
+pub(super) const MOST_QUEUES: usize = 256;
 /// The libraries keep results and releases there, as delayed jobs. These queues have no schedules.
 const INTERNAL: &str = "ftqueue.";
 
-/// By queue and name. What the caller cannot read, or the replica does not tell in time, is left out.
+/// By queue and name. What the caller cannot read is left out. Also gives how many queues the limits have left unsearched.
 pub(in crate::cli::status) async fn ask(
     client: &Client,
     replica: &StatusResponse,
     queues: &[QueueStatus],
-) -> Vec<Blocked> {
+) -> (Vec<Blocked>, usize) {
     let (total, mut seen, mut blocked) = (count_in_cluster(replica), 0, Vec::<Blocked>::new());
+    let suspects = suspects(queues);
+    let mut unsearched = suspects.len();
     let search = async {
-        for some in suspects(queues).chunks(AT_ONCE) {
+        for some in suspects[..suspects.len().min(MOST_QUEUES)].chunks(AT_ONCE) {
             if seen >= total {
                 break;
             }
@@ -32,14 +34,14 @@ pub(in crate::cli::status) async fn ask(
             }
             while let Some(call) = calls.join_next().await {
                 let (count, found) = call.expect("a call does not panic");
-                seen += count;
+                (seen, unsearched) = (seen + count, unsearched - 1);
                 blocked.extend(found);
             }
         }
     };
     timeout(TIMEOUT, search).await.unwrap_or_default();
     blocked.sort_by(|one, other| (&one.queue, &one.name).cmp(&(&other.queue, &other.name)));
-    blocked
+    (blocked, if seen < total { unsearched } else { 0 })
 }
 
 /// 0 for a replica that is too old to tell.
@@ -59,7 +61,6 @@ pub(super) fn suspects(queues: &[QueueStatus]) -> Vec<&QueueStatus> {
     };
     let mut suspects: Vec<_> = queues.iter().filter(is_suspect).collect();
     suspects.sort_by_key(|queue| queue.delayed == 0);
-    suspects.truncate(MOST_QUEUES);
     suspects
 }
 
