@@ -162,6 +162,24 @@ func TestASubscriberChangesJobsWithoutThePermissionRead(t *testing.T) {
 	}
 }
 
+func TestADeadJobDoesNotStandForALaterOneWhoseKeyIsKept(t *testing.T) {
+	onBoth(t, func(old *site) {
+		s := old.switched()
+		squares := s.task("square", square)
+		after := func(n int, key string, options ...ftqueue.Option) string {
+			s.send(squares, n, append(options, ftqueue.Key(key))...)
+			s.drain()
+			return must(squares.StatusByKey(s.ctx, s.client, key)).State
+		}
+		must(s.client.API.SetQueue(s.ctx, api.SetQueueRequest{Queue: s.queue, Policy: &api.Policy{KeepKeys: new(time.Hour)}}))
+		s.equal([]string{after(-1, "7"), after(1, "7")}, []string{"dead", "gone"})
+		s.equal([]string{after(1, "8", ftqueue.Replace()), after(-1, "8", ftqueue.Replace())}, []string{"gone", "dead"})
+		after(-1, "9")
+		must(s.client.API.SetQueue(s.ctx, api.SetQueueRequest{Queue: s.queue, Policy: &api.Policy{KeyWindow: new(time.Hour)}}))
+		s.equal([]string{after(1, "9"), after(-1, "10")}, []string{"gone", "dead"})
+	})
+}
+
 func TestDefaultsCreateADeadLetterQueueAndFindTheLetterOfTheRightTask(t *testing.T) {
 	onBoth(t, func(old *site) {
 		s, letters := old.switched(), old.queue+".dead"

@@ -235,13 +235,28 @@ func (f *finder) byKey(key string, least uint64) (newest *api.Item) {
 	if letter := f.letter(api.ItemFilter{Key: key}, scope); letter != nil && letter.ID >= least {
 		newest, least = letter, letter.ID+1
 	}
-	if f.keepResult == 0 {
-		return newest
+	if f.keepResult > 0 {
+		if done := linkedID(value(f.kept("key", key, scope))); done >= least {
+			return f.kept("id", done, "")
+		}
 	}
-	if done := linkedID(value(f.kept("key", key, scope))); done >= least {
-		return f.kept("id", done, "")
+	return f.unlessOutdated(newest, scope)
+}
+
+// unlessOutdated returns nil if a dead job's kept key shows that another job has come after it, and is gone.
+func (f *finder) unlessOutdated(dead *api.Item, scope string) *api.Item {
+	// A key that was kept before a job with Replace does not skip that job.
+	if dead == nil || dead.Replace || f.err != nil {
+		return dead
 	}
-	return newest
+	key, err := f.client.API.GetKey(f.ctx, api.GetKeyRequest{Queue: dead.Queue, Key: dead.Key, KeyScope: scope})
+	if err != nil && !errors.Is(err, ErrNotFound) {
+		f.err = err
+	}
+	if err == nil && key.KeptFor != nil && (key.Holder == 0 || key.Holder > dead.ID) {
+		return nil
+	}
+	return dead
 }
 
 // letter returns a dead letter as a dead job of its own queue.

@@ -119,6 +119,8 @@ func (f *Fake) execute(path string, request any) (any, error) {
 	case *api.GetItemRequest:
 		j, err := f.get(r)
 		return &api.GetItemResponse{Item: f.view(cmp.Or(j, new(job)))}, err
+	case *api.GetKeyRequest:
+		return f.getKey(r)
 	case *api.FindItemsRequest:
 		return f.find(r)
 	case *api.ListItemsRequest:

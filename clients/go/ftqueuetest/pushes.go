@@ -123,10 +123,12 @@ type keptKey struct {
 	scope   string
 	until   time.Time
 	replace bool
+	// That of the job which has opened a window.
+	id uint64
 }
 
 func (q *queue) keep(j *job, until time.Time) {
-	q.kept[j.Key] = append(filter(q.kept[j.Key], func(k keptKey) bool { return k.scope != j.KeyScope }), keptKey{j.KeyScope, until, j.Replace})
+	q.kept[j.Key] = append(filter(q.kept[j.Key], func(k keptKey) bool { return k.scope != j.KeyScope }), keptKey{j.KeyScope, until, j.Replace, j.ID})
 }
 
 func overlap(scope, other string) bool { return scope == "" || other == "" || scope == other }

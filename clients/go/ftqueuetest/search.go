@@ -142,3 +142,26 @@ func (f *Fake) get(r *api.GetItemRequest) (*job, error) {
 	}
 	return nil, refusal("not_found", "ITEM_NOT_FOUND", "the queue has no such job")
 }
+
+func (f *Fake) getKey(r *api.GetKeyRequest) (*api.GetKeyResponse, error) {
+	if err := f.mustExist(r.Queue); err != nil {
+		return nil, err
+	}
+	q, response := f.queues[r.Queue], new(api.GetKeyResponse)
+	hasWindow := *q.Policy.KeyWindow > 0
+	for _, k := range q.kept[r.Key] {
+		if overlap(k.scope, r.KeyScope) && k.until.After(f.now) {
+			if response.KeptFor = new(k.until.Sub(f.now)); hasWindow {
+				response.Holder = k.id
+			}
+		}
+	}
+	for _, j := range q.jobs {
+		holds := *q.Policy.KeepKeys > 0 || (j.State == api.StateReady && !j.hasSaved()) || j.waitsForSignal()
+		if !hasWindow && holds && j.hasKey(r.Key, r.KeyScope) && j.State != api.StateDead {
+			response.Holder = j.ID
+		}
+	}
+	response.Taken = response.Holder > 0 || response.KeptFor != nil
+	return response, nil
+}

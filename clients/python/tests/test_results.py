@@ -100,6 +100,34 @@ def test_a_job_that_raises_or_returns_what_cannot_be_kept_has_failed(cluster, cl
     assert make.result(key="error") == "mended"
 
 
+@pytest.mark.parametrize("keep_result", [0, 600])
+@pytest.mark.parametrize("letters", [{}, {"dead_queue": "failed"}])
+def test_a_dead_job_does_not_stand_for_a_later_one_whose_key_is_kept(fake_or_shared, letters, keep_result):
+    app = ftqueue.App()
+    app.queue("default", keep_keys=600, **letters)
+    app.queue("failed", work=False)
+
+    @app.task(key="7", **({"keep_result": keep_result} if keep_result else {}))
+    def charge(job, card):
+        if card == "old":
+            raise ftqueue.Reject
+
+    def after(card, **options):
+        charge.using(**options).send(card)
+        fake_or_shared.run(app, raise_errors=False)
+        if keep_result:
+            # As if their time were over.
+            app.client.remove_items("ftqueue.results.default", state="delayed")
+        return charge.status(key=options.get("key", "7")).state
+
+    app.declare()
+    assert [after("old"), after("new")] == ["dead", "gone"]
+    assert [after(card, key="8", replace=True) for card in ("new", "old")] == ["gone", "dead"]
+    after("old", key="9")
+    app.client.set_queue("default", key_window=600)
+    assert [after("new", key="9"), after("old", key="10")] == ["gone", "dead"]
+
+
 def test_a_key_leads_to_its_newest_job(cluster, client):
     app, echo = echoing()
     key = "k" * 200

@@ -46,6 +46,21 @@ test("a generator is no handler, because its body would never run", () => {
   assert.throws(() => app.task("handled", () => {}, { onFailure: async function* () {} }), /cannot be a generator/);
 });
 
+onBoth("a dead job does not stand for a later one whose key is kept", async (app, run) => {
+  const task = app.task("task", ({ ok }: { ok: boolean }) => assert.ok(ok), { maxAttempts: 1 });
+  const after = async (ok: boolean, key: string, replace = false) => {
+    await task.send({ ok }, { key, replace });
+    await run();
+    return (await task.status({ key })).state;
+  };
+  await app.client.call("SetQueue", { queue: task.queue, policy: { keepKeys: "1h" } });
+  assert.deepEqual([await after(false, "7"), await after(true, "7")], ["dead", "gone"]);
+  assert.deepEqual([await after(true, "8", true), await after(false, "8", true)], ["gone", "dead"]);
+  await after(false, "9");
+  await app.client.call("SetQueue", { queue: task.queue, policy: { keyWindow: "1h" } });
+  assert.deepEqual([await after(true, "9"), await after(false, "10")], ["gone", "dead"]);
+});
+
 onBoth("an error that cannot be read fails only its job", async (app, run) => {
   const unreadable = Object.defineProperty(new Error(), "message", { get: assert.fail });
   const task = app.task("task", () => Promise.reject(unreadable), { maxAttempts: 1 });

@@ -245,6 +245,7 @@ class Item:
         parent: For a listed child, that job, if the caller can read its queue.
         failure: For the job of a failure handler, the death that it is for.
         remove_time: When its own `max_age` removes it.
+        replace: It was sent with `replace`.
     """
 
     id: int
@@ -277,6 +278,7 @@ class Item:
     failure: Failure | None = None
     key_scope: str = ""
     remove_time: datetime | None = None
+    replace: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

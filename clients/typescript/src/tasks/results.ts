@@ -191,11 +191,20 @@ export class Results {
     const letter = await this.#deadLetter({ key }, keyScope);
     const dead = letter && letter.id > (stored?.id ?? 0) ? letter : stored;
     const done = linkedId(await this.#kept(`key/${key}`, keyScope));
-    if (dead && dead.id >= least && dead.id >= done) return dead;
+    if (dead && dead.id >= least && dead.id >= done) return (await this.#isOutdated(dead, keyScope)) ? undefined : dead;
     const result = done >= least ? await this.#kept(`id/${done}`) : undefined;
     // The link that an older worker writes has no scope, so it can be another task's.
     const isOfTopic = keyScope !== this.lookup.keyScope;
     return isOfTopic || sharesKey(keyScope, shortened(result?.headers.task ?? "")) ? result : undefined;
+  }
+
+  /** Whether a dead job's kept key shows that another job has come after it, and is gone. */
+  async #isOutdated({ id, key, replace }: Item, keyScope?: string): Promise<boolean> {
+    // A key that was kept before a job with `replace` does not skip that job.
+    if (replace) return false;
+    const asked = this.client.call("GetKey", { queue: this.queue, key, keyScope }, { signal: this.lookup.signal });
+    const kept = await asked.catch(ignore("NOT_FOUND"));
+    return kept?.keptFor !== undefined && (!kept.holder || kept.holder > id);
   }
 
   async #kept(key: string, keyScope?: string): Promise<Item | undefined> {

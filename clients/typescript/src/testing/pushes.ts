@@ -153,11 +153,11 @@ export class Pushes {
   }
 }
 
-function hasKeyOf(item: api.Item, other: api.Item): boolean {
+function hasKeyOf(item: Pick<api.Item, "key" | "keyScope">, other: api.Item): boolean {
   return item.key === other.key && sharesKey(item.keyScope, other.keyScope);
 }
 
-function withKey(queue: Queue | undefined, item: api.Item): Stored[] {
+function withKey(queue: Queue | undefined, item: Pick<api.Item, "key" | "keyScope">): Stored[] {
   return [...(queue?.jobs ?? [])].filter((it) => hasKeyOf(item, it.item));
 }
 
@@ -167,4 +167,13 @@ function hasSaved({ children, item }: Stored): boolean {
 
 function replaces(item: api.Item, old: api.Item): boolean {
   return old.replace && ["", old.topic].includes(item.topic);
+}
+
+export function keptKey(store: Store, { queue: name, key = "", keyScope = "" }: api.GetKeyRequest): object {
+  const queue = store.existing(name);
+  const kept = queue.kept.get(key)?.findLast((it) => it.until > store.now && sharesKey(keyScope, it.keyScope));
+  const live = withKey(queue, { key, keyScope }).filter((it) => !isDead(it));
+  const waiting = live.findLast((it) => (it.item.state === "STATE_READY" && !hasSaved(it)) || waitsForSignal(it));
+  const holder = queue.policy.keyWindow ? kept?.holder : (waiting ?? (queue.policy.keepKeys ? live.at(-1) : undefined))?.item.id;
+  return { taken: Boolean(holder || kept), holder, keptFor: kept && kept.until - store.now };
 }

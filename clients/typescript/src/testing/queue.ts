@@ -46,7 +46,7 @@ export class Queue {
   readonly settings = new Settings();
   keepsDeadSince = 0;
   /** The keys that stay taken, each with the jobs that took it. */
-  readonly kept = new Map<string, (Pick<api.Item, "keyScope" | "replace"> & { until: number })[]>();
+  readonly kept = new Map<string, (Pick<api.Item, "keyScope" | "replace"> & { until: number; holder: bigint })[]>();
   /** When each group was last served, or else created. The lowest one is next. Jobs without a group have the oldest. */
   readonly turns = new Map([["", 0]]);
   /** Whether each pattern is lossy. */
@@ -78,9 +78,9 @@ export class Queue {
   }
 
   /** Keeps the job's key, if it has one. */
-  keep({ key, keyScope, replace }: api.Item, until: number): void {
+  keep({ id, key, keyScope, replace }: api.Item, until: number): void {
     const others = (this.kept.get(key) ?? []).filter((it) => it.keyScope !== keyScope);
-    if (key) this.kept.set(key, [...others, { keyScope, replace, until }]);
+    if (key) this.kept.set(key, [...others, { keyScope, replace, until, holder: this.policy.keyWindow ? id : 0n }]);
   }
 
   /** Whether the rates allow a delivery of this job. */

@@ -7,7 +7,7 @@ import { CALLS } from "../generated/tables.js";
 import { checkName, checkRanges, checkSchedule, checkSettings, checkSubscription, checkTracebacks, demand } from "./checks.js";
 import { firings } from "./firings.js";
 import { changeFlow, checkSave, childrenOf, named, save, signal } from "./flows.js";
-import { Pushes } from "./pushes.js";
+import { keptKey, Pushes } from "./pushes.js";
 import { bytesOf, type Queue, type Stored } from "./queue.js";
 import { change, page, select, unsupported } from "./search.js";
 import { failureOf, isDead, Store, waitsForChildren, waitsForSignal } from "./store.js";
@@ -123,6 +123,7 @@ export class Replica implements Caller {
     SendSignal: (request) => signal(this.store, request),
     ChangeFlow: (request) => changeFlow(this.store, request),
     GetItem: (request) => ({ item: this.store.show(this.#job(request)) }),
+    GetKey: (request) => keptKey(this.store, request),
     ListItems: ({ state, ...rest }) => page(this.store, { ...rest, filter: { states: state && [state] } }),
     FindItems: (request) => {
       const { queue, filter, idsOnly } = request;

@@ -72,8 +72,8 @@ class Queue:
         self.last_id = last_id
         # When a worker last used it, and when `keep_dead` was turned on.
         self.used = self.keeps_dead_since = now
-        # By key and scope: until when it stays taken, and whether its job had `replace`.
-        self._kept: dict[str, dict[str, tuple[float, bool]]] = {}
+        # By key and scope: until when it stays taken, whether its job had `replace`, and that job's id in a window.
+        self._kept: dict[str, dict[str, tuple[float, bool, int]]] = {}
         # When each group was last served, or else created. The lowest one is next. Jobs without a group have the oldest.
         self.turns = {"": -1}
         # Whether each pattern is lossy.
@@ -98,16 +98,22 @@ class Queue:
         return own if own and (self.settings.default_attempts or not most or own < most) else most
 
     def keep(self, item: pb.Item, until: float) -> None:
-        self._kept.setdefault(item.key, {})[item.key_scope] = (until, item.replace)
+        holder = item.id if self.policy.key_window.seconds else 0
+        self._kept.setdefault(item.key, {})[item.key_scope] = (until, item.replace, holder)
 
     def free(self, key: str, scope: str) -> None:
         self._kept[key] = {its: kept for its, kept in self._kept.get(key, {}).items() if not share_key(its, scope)}
+
+    def kept(self, key: str, scope: str) -> tuple[float, int]:
+        """Until when the key is kept, and the id of the job that has opened its window."""
+        found = [(it[0], it[2]) for its, it in self._kept.get(key, {}).items() if share_key(its, scope)]
+        return max(found, default=(-math.inf, 0))
 
     def is_kept(self, item: pb.Item, now: float) -> bool:
         """Whether a job that is gone, or a window, skips this one."""
         return any(
             share_key(scope, item.key_scope) and until > now and not (replace and item.replace)
-            for scope, (until, replace) in self._kept.get(item.key, {}).items()
+            for scope, (until, replace, _) in self._kept.get(item.key, {}).items()
         )
 
     @property

@@ -47,6 +47,7 @@ class Replica:
             "Save": lambda it: flows.save(store, self.pushes, it),
             "ListResults": lambda it: flows.list_results(store, it),
             "GetItem": self._get_item,
+            "GetKey": lambda it: search.get_key(store, it),
             "ListItems": lambda it: search.page(store, it, search.in_state(it.state)),
             "FindItems": lambda it: search.find(store, it),
             "ChangeItems": self._change_items,

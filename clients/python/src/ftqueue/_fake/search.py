@@ -105,3 +105,15 @@ def change(
             continue
         changed += 1
     return changed, len(skipped)
+
+
+def get_key(store: Store, request: pb.GetKeyRequest) -> dict[str, Any]:
+    queue = store.existing(request.queue)
+    until, holder = queue.kept(request.key, request.key_scope)
+    left = {"seconds": int(until - store.now)} if until > store.now else None
+    if not (left and queue.policy.key_window.seconds):
+        live = [it for it in store.with_key(request.queue, request.key, request.key_scope) if it.status != "dead"]
+        waiting = [it for it in live if it.status == "waiting" and (it.waits_for_signal or not it.has_begun_flow)]
+        holders = [] if queue.policy.key_window.seconds else waiting or (live if queue.policy.keep_keys.seconds else [])
+        holder = holders[-1].item.id if holders else 0
+    return {"taken": bool(holder or left), "holder": holder, "kept_for": left}

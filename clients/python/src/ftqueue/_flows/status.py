@@ -52,6 +52,8 @@ def status(
         if key:
             which["key_scope"] = yield from results.scope_for(scope, key)
         item = (yield from results.get(session, queue, **which)) or (yield from letters.find(session, queue, **which))
+        if key:
+            item = yield from results.unless_outdated(session, item, which["key_scope"])
     return _of(item) if item and item.queue == queue else JobStatus(state="done" if item else "gone")
 
 

@@ -229,6 +229,7 @@ def item(message: pb.Item) -> Item:
         parent=JobId(message.parent.queue, message.parent.id) if message.HasField("parent") else None,
         failure=failure(message.failure) if message.HasField("failure") else None,
         key_scope=message.key_scope,
+        replace=message.replace,
         remove_time=_time(message, "remove_time"),
     )
     return frozen(draft)

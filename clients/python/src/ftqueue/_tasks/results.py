@@ -11,10 +11,10 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from datetime import UTC, datetime, timedelta
 from functools import partial
 
-from .._plain import letters, queues
+from .._plain import letters, pb, queues
 from .._plain.session import Session
 from .._plain.steps import Steps, Wait
-from ..errors import Denied, NotFound, Unavailable
+from ..errors import Denied, NotFound, Unavailable, Unsupported
 from ..values import Item, NewItem
 from .host import TaskFacts
 from .limits import shortened
@@ -111,7 +111,20 @@ def _by_key(session: Session, queue: str, id: int | None, key: str, scope: Scope
     with _explaining_denial(queue, _WAITERS):
         link = yield from get(session, queue_of(queue), key=shortened(f"key/{key}"), key_scope=scope)
     done = linked_id(link)
-    return (yield from _result(session, queue, done)) if done >= (job.id + 1 if job else least) else job
+    if done >= (job.id + 1 if job else least):
+        return (yield from _result(session, queue, done))
+    return (yield from unless_outdated(session, job, scope))
+
+
+def unless_outdated(session: Session, job: Item | None, scope: str) -> Steps[Item | None]:
+    """None for a dead job if its kept key shows that another job has come after it, and is gone."""
+    # A key that was kept before a job with `replace` does not skip that job.
+    if job and job.state == "dead" and not job.replace:
+        with contextlib.suppress(NotFound, Unsupported):
+            key = yield from session.call("GetKey", pb.GetKeyRequest(queue=job.queue, key=job.key, key_scope=scope))
+            if key.HasField("kept_for") and not 0 < key.holder <= job.id:
+                return None
+    return job
 
 
 def wait(
