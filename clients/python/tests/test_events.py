@@ -133,7 +133,8 @@ def test_subscriptions_follow_a_deploy_and_a_rollback(cluster, client):
     old = Worker(release("a", "b"))
     new = Worker(release("b", "c"))
     Worker(release("a", "b"))
-    assert patterns() == ["b", "c", "operator"]
+    # The old name of a renamed topic stays while old workers run.
+    assert patterns() == ["a", "b", "c", "operator"]
 
     # The only task of an old worker must not get an event that it does not handle.
     client.publish("c", "{}")
