@@ -399,3 +399,10 @@ def test_schedules_are_declared_and_pruned(client):
     assert client.list_schedules("default")[1].item.body == b'{"kind":"monthly"}'
     after.declare(prune=True)
     assert [schedule.name for schedule in client.list_schedules("default")] == ["by an operator", "report"]
+
+
+@pytest.mark.parametrize("method", ["result", "result_async"])
+def test_a_task_without_keep_result_names_that_option(method):
+    task = ftqueue.App().task(lambda job: None, name="remind")
+    with pytest.raises(AttributeError, match="give the task remind keep_result"):
+        getattr(task, method)

@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 from .._plain import convert
 from .._tasks import limits
+from .._tasks.arguments import without_defaults
 from .._tasks.job import Reject
 from ..values import NewItem
 from .checkpoint import to_bytes
@@ -22,10 +23,10 @@ class Batch(NamedTuple):
     allow_failures: bool
 
 
-def write(batch: Batch, arguments: bytes) -> bytes:
+def write(batch: Batch, arguments: bytes, *, notes_defaults: bool = False) -> bytes:
     """Raises `ValueError` if it is too long, or a child has an option that it cannot carry."""
     jobs = []
-    for shared, alike in itertools.groupby(batch.children, _shared):
+    for shared, alike in itertools.groupby(batch.children, lambda child: _shared(child, notes_defaults)):
         items = [child.item for child in alike]
         limits.check_name("queue", shared["queue"])
         limits.check_item(items[0])
@@ -34,6 +35,8 @@ def write(batch: Batch, arguments: bytes) -> bytes:
         jobs.append(shared | {name: texts for name, texts in own.items() if any(texts)} | {"bodies": bodies})
     body = to_bytes({"arguments": json.loads(arguments), "allow_failures": batch.allow_failures, "jobs": jobs})
     if len(body) > convert.MAX_BYTES:
+        if notes_defaults:
+            return write(batch, arguments)
         raise ValueError(f"a batch can have 1 MiB, not {len(body):,} bytes: send a task that calls job.spawn instead")
     return body
 
@@ -47,13 +50,14 @@ def read(body: dict[str, Any]) -> tuple[Batch, dict[str, Any]]:
         raise Reject(f"the body is not a batch: {error!r}") from None
 
 
-def _shared(child: Child) -> dict[str, Any]:
+def _shared(child: Child, notes_defaults: bool) -> dict[str, Any]:
     item = child.item
     if item.due_time or item.replace or item.max_age:
         raise ValueError("the jobs of a batch cannot have due_time, replace or max_age: use job.spawn")
     times = {name: convert.seconds(time) for name, time in (("delay", item.delay), ("ttl", item.ttl)) if time}
     others = {name: value for name in ("priority", "key_scope") if (value := getattr(item, name))}
-    return {"queue": child.queue, "headers": item.headers} | times | others
+    headers = item.headers if notes_defaults else without_defaults(item.headers)
+    return {"queue": child.queue, "headers": headers} | times | others
 
 
 def _children(jobs: dict[str, Any]) -> Iterator[Child]:

@@ -8,7 +8,7 @@ import sys
 import types
 import typing
 from collections import abc
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Container, Iterable
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from typing import Any, TypeVar
@@ -132,18 +132,33 @@ def init_hints(kind: Any) -> dict[str, Any]:
     return hints
 
 
-def without_unknown(plain: Any, hint: Any) -> Any:
-    """A dataclass ignores further fields, as a model does. A webhook or a newer sender can add some at any time."""
+def fields_in_json(kind: Any) -> dict[str, tuple[str, Any]]:
+    """For each field of a dataclass or a model, its key in JSON and its annotation."""
+    if is_model(kind):
+        hints = class_hints(kind)
+        return {name: (it.serialization_alias or name, hints[name]) for name, it in kind.model_fields.items()}
+    return {name: (name, hint) for name, hint in init_hints(kind).items()}
+
+
+def without_unknown(plain: Any, hint: Any, only: Container[str] = (), path: str = "") -> Any:
+    """A dataclass ignores further fields, as a model does. A webhook or a newer sender can add some at any time.
+
+    With `only`, paths of `at_default`, just those fields go, and also from models.
+    """
     kinds = [split(choice) for choice in choices([hint]) if choice is not types.NoneType]
     # In a union, the fields choose the class.
     kind, parts = kinds[0] if len(kinds) == 1 else (Any, ())
-    if type(plain) is dict and dataclasses.is_dataclass(kind):
-        known = init_hints(kind)
-        return {name: without_unknown(each, known[name]) for name, each in plain.items() if name in known}
+    if type(plain) is dict and (dataclasses.is_dataclass(kind) or (only and is_model(kind))):
+        known, at = dict(fields_in_json(kind).values()), f"{path}/{kind.__name__}."
+        return {
+            key: without_unknown(each, known.get(key, Any), only, at + key)
+            for key, each in plain.items()
+            if key in known or (only and at + key not in only)
+        }
     if type(plain) is dict and kind in OBJECTS and parts:
-        return {name: without_unknown(each, parts[-1]) for name, each in plain.items()}
+        return {name: without_unknown(each, parts[-1], only, path) for name, each in plain.items()}
     if type(plain) is list and kind in ARRAYS and parts and parts[1:] in ((), (...,)):
-        return [without_unknown(each, parts[0]) for each in plain]
+        return [without_unknown(each, parts[0], only, path) for each in plain]
     return plain
 
 

@@ -9,10 +9,12 @@ as text expect text. So the header names the arguments that were converted. It h
 | `["pet", {"notes": {"pet": …}}]` | ignores the notes, so it reads unset fields as set |
 | `{"names": ["pet"], "notes": {"pet": …}}` | would get other values. It cannot read this form, so it leaves the job |
 
+An array can begin with `{"defaults": ["pet/Dog.toy"]}`, which workers up to 0.5.0 ignore: see `note_defaults`.
 Beside the notes of an event stands `"event": true`. docs/reference/python-arguments.md has the rules for users.
 """
 
 import contextlib
+import dataclasses
 import functools
 import json
 import logging
@@ -21,12 +23,15 @@ from collections.abc import Callable, Mapping
 from typing import Any, Literal
 
 from .._flows.values import BATCH, LABEL
+from .._json.defaults import at_default
 from .._json.hints import ATOMS, choices, exceeds_json, names_of_function, resolve, signature_of, split, without_unknown
 from .._json.load import MISFITS, expect, load_argument
 from .._json.notes import parse, to_text
 from .._json.read import Reader
 from .._json.trial import Written, write_by_class, write_checked
 from .._plain.convert import MAX_BYTES
+from ..values import NewItem
+from .limits import has_room
 
 log = logging.getLogger("ftqueue")
 # The header that names an item's task.
@@ -36,6 +41,7 @@ TYPED = "ftqueue-typed"
 RETURNED = "value"
 # Stands for all the names that `**kwargs` takes.
 _OTHERS = "**"
+_DEFAULTS = '[{"defaults":'
 _AS_JSON = "arrives as plain JSON, not as its annotation says; set strict=True on the task or the app to convert it"
 
 
@@ -67,6 +73,15 @@ class Codec:
         Raises:
             ValueError: The header is malformed, or a value does not fit its annotation. The message names which.
         """
+        try:
+            return self._decode(arguments, headers)
+        except ValueError:
+            if not (paths := _split_defaults(headers.get(TYPED, ""))[0]):
+                raise
+        known = {name: without_unknown(plain, self._hint(name), paths, name) for name, plain in arguments.items()}
+        return self._decode(known, headers)
+
+    def _decode(self, arguments: Mapping[str, Any], headers: Mapping[str, str]) -> dict[str, Any]:
         names, notes, event = _parse(headers[TYPED]) if TYPED in headers else (set(), {}, False)
         converted = dict(arguments)
         for name, plain in arguments.items():
@@ -172,6 +187,30 @@ class ReturnCodec(Codec):
 def passed_on(headers: Mapping[str, str]) -> dict[str, str]:
     """A job can send the headers of its own item. This leaves out those that are about that item alone."""
     return {name: value for name, value in headers.items() if name not in (TYPED, LABEL, BATCH)}
+
+
+def note_defaults(item: NewItem, arguments: Mapping[str, Any]) -> NewItem:
+    """Names the fields that have their default, so that a worker whose classes lack them can still run the job."""
+    # With the other form of the header, a value can be of a subclass, whose own fields the annotation lacks.
+    if not (header := item.headers.get(TYPED, "")).startswith("["):
+        return item
+    if not (paths := [path for name, value in arguments.items() for path in at_default([value], name)]):
+        return item
+    headers = {**item.headers, TYPED: f"{_DEFAULTS}{to_text(paths)}}},{header[1:]}"}
+    return dataclasses.replace(item, headers=headers) if has_room(item, headers) else item
+
+
+def without_defaults(headers: Mapping[str, str]) -> Mapping[str, str]:
+    """The headers as they were before `note_defaults`."""
+    return {**headers, TYPED: _split_defaults(headers[TYPED])[1]} if TYPED in headers else headers
+
+
+def _split_defaults(header: str) -> tuple[set[str], str]:
+    with contextlib.suppress(*MISFITS):
+        if header.startswith(_DEFAULTS):
+            paths, end = json.JSONDecoder().raw_decode(header, len(_DEFAULTS))
+            return set(paths), "[" + header[end:].removeprefix("},")
+    return set(), header
 
 
 def encode_by_class(arguments: Mapping[str, Any]) -> tuple[bytes, dict[str, str]]:

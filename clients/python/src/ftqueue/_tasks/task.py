@@ -8,7 +8,19 @@ import re
 import string
 from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
 from functools import partial
-from typing import Any, Concatenate, Generic, Literal, ParamSpec, Protocol, Self, TypeVar, Unpack, overload
+from typing import (
+    TYPE_CHECKING,
+    Any,
+    Concatenate,
+    Generic,
+    Literal,
+    ParamSpec,
+    Protocol,
+    Self,
+    TypeVar,
+    Unpack,
+    overload,
+)
 
 from .._flows import batch
 from .._flows.inputs import Child
@@ -24,7 +36,7 @@ from ..client import AsyncClient, Client
 from ..errors import Error, Full, NotFound
 from ..values import Failure, Filter, Item, ItemOptions, NewItem, Scoped, Seconds, key_within
 from . import limits, parts
-from .arguments import HEADER, Codec, ReturnCodec, passed_on
+from .arguments import HEADER, Codec, ReturnCodec, note_defaults, passed_on
 from .declared import Declared
 from .hooks import Hook, Send, around_send, has_hooks
 from .job import Job
@@ -302,6 +314,14 @@ class Task(Generic[P]):
             self.queue, name or self.name, cron, time_zone, self._item((), arguments or {})
         )
 
+    if not TYPE_CHECKING:
+
+        @property
+        def result(self) -> object:
+            raise AttributeError(f"to read results, give the task {self.name} keep_result, also where it is only sent")
+
+        result_async = result
+
     @property
     def _signature(self) -> inspect.Signature:
         return self._binder.signature
@@ -481,14 +501,16 @@ class Task(Generic[P]):
                 options["key_scope"] = self._scope
         if group := options.get("group"):
             options["group"] = limits.shortened(group)
+        # The cluster refuses a repeat that differs from the first request, and a deploy can change a default.
+        notes_defaults = self._request_id is None and self._app._declared.has_new_defaults
         if self._batch:
-            body, typed = batch.write(self._batch, body), typed | {BATCH: "1"}
+            body, typed = batch.write(self._batch, body, notes_defaults=notes_defaults), typed | {BATCH: "1"}
         given = passed_on(options["headers"]) if "headers" in options else {}
         options["headers"] = {**given, **typed, HEADER: self.name}
         item = NewItem(body, **options)
         if item.delay or item.due_time:
             self._check_delay(item)
-        return item
+        return note_defaults(item, arguments) if typed and notes_defaults else item
 
     def _filled_templates(self, arguments: dict[str, Any]) -> dict[str, Any]:
         filled = {
