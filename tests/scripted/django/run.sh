@@ -55,7 +55,7 @@ if [[ " $* " =~ \ test_(opentelemetry|sentry)\.py ]]; then
     make_venv current "$python" requirements.txt
     run_tests current "$@" || code=$?
 elif [[ ${1:-} == test_*.py* ]]; then
-    make_venv small "$python" requirements.txt django psycopg pytest sqlalchemy
+    make_venv small "$python" requirements.txt django psycopg psycopg-pool pytest sqlalchemy
     run_tests small "$@" || code=$?
 else
     make_venv current "$python" requirements.txt

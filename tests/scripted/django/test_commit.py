@@ -45,6 +45,33 @@ def test_a_send_waits_for_all_databases(postgres, client):
     assert len(waiting(client)) == 1
 
 
+def test_without_autocommit_a_send_in_atomic_waits_for_the_manual_commit(postgres, client):
+    others = []
+    transaction.set_autocommit(False)
+    with transaction.atomic():
+        send_on_commit(ship, uuid.uuid4())
+    transaction.rollback()
+    with transaction.atomic():
+        send_on_commit(ship, ID)
+        transaction.on_commit(lambda: others.append("ran"))
+        with rolled_back():
+            send_on_commit(ship, uuid.uuid4())
+    assert not waiting(client)
+    transaction.commit()
+    assert (len(waiting(client)), others) == (1, [])
+    transaction.set_autocommit(True)
+    assert ([json.loads(item.body) for item in waiting(client)], others) == ([{"order": str(ID)}], ["ran"])
+
+
+def test_without_autocommit_a_send_outside_atomic_warns_that_it_does_not_wait(postgres, client, caplog):
+    Order.objects.create()
+    send_on_commit(ship, ID)
+    assert "autocommit" not in caplog.text
+    transaction.set_autocommit(False)
+    send_on_commit(ship, ID)
+    assert len(waiting(client)) == 2 and "'default' has autocommit off" in caplog.text
+
+
 def test_a_send_outside_a_transaction_needs_no_database(client):
     with mock.patch("psycopg.connect", side_effect=AssertionError):
         send_on_commit(ship, ID)

@@ -30,6 +30,7 @@ def send_on_commit(task: Task[P], /, *args: P.args, **kwargs: P.kwargs) -> None:
     """
     item = task.item(*args, **kwargs)
     check_before_commit(task, item)
+    warn_if_manual()
     after_commit(lambda: task._push([item]))
 
 
@@ -49,6 +50,19 @@ def check_before_commit(task: Task[Any], item: NewItem) -> None:
         ) from None
 
 
+def warn_if_manual() -> None:
+    """Outside `atomic`, a send cannot wait for a manual commit: a program that only reads may never make one."""
+    for each in connections.all(initialized_only=True):
+        if each.connection is not None and not each.autocommit and not each.in_atomic_block:
+            _warn_once(each.alias)
+
+
+@functools.cache
+def _warn_once(alias: str) -> None:
+    message = "the database %r has autocommit off, so a send outside atomic() does not wait for its commit: send inside atomic()"
+    log.warning(message, alias)
+
+
 def after_commit(send: Callable[[], object]) -> None:
     """`transaction.on_commit` for all databases. Unlike that, it opens no connection."""
     waiting = _in_atomic()
@@ -62,12 +76,37 @@ def after_commit(send: Callable[[], object]) -> None:
                 _send_in_callback(send, sys._getframe(1))
 
     for connection in waiting:
-        connection.on_commit(callback := functools.partial(committed, connection))
+        callback = functools.partial(committed, connection)
+        if not connection.commit_on_exit:
+            callback = _at_manual_commit(connection, callback)
+        connection.on_commit(callback)
         if fakes:
             fakes[-1].append((connection, callback))
     flush_to_fake()
     if not waiting:
         send()
+
+
+class _Manual(functools.partial[None]):
+    """A callback that waits for `transaction.commit()`."""
+
+
+def _at_manual_commit(connection: Any, callback: Callable[[], None]) -> _Manual:
+    """With autocommit off, Django runs callbacks only once it is on again. That can be never, or after a rollback."""
+    if "commit" not in vars(connection):
+        connection.commit = functools.partial(_commit_and_send, connection)
+    return _Manual(callback)
+
+
+def _commit_and_send(connection: Any) -> None:
+    type(connection).commit(connection)
+    callbacks = connection.run_on_commit
+    if ours := [each for each in callbacks if isinstance(each[1], _Manual)]:
+        connection.run_on_commit = ours
+        try:
+            connection.run_and_clear_commit_hooks()
+        finally:
+            connection.run_on_commit[:0] = [each for each in callbacks if not isinstance(each[1], _Manual)]
 
 
 def in_own_atomic() -> bool:

@@ -1,12 +1,15 @@
 """Gives a job's database connections the care that Django gives those of a request."""
 
 import contextlib
+import functools
 from collections.abc import Iterator
 
 from asgiref.sync import SyncToAsync, ThreadSensitiveContext
 from django import db
+from django.db.backends.signals import connection_created
 
 from .. import Hook, Job
+from . import _postgres, _threads
 
 
 class Connections(Hook):
@@ -14,6 +17,7 @@ class Connections(Hook):
 
     @contextlib.contextmanager
     def around_job(self, job: Job) -> Iterator[None]:
+        _set_up_worker()
         # With DEBUG, Django keeps each query.
         db.reset_queries()
         db.close_old_connections()
@@ -22,6 +26,14 @@ class Connections(Hook):
                 yield
         finally:
             db.close_old_connections()
+
+
+@functools.cache
+def _set_up_worker() -> None:
+    """At the first job, so that a web server's connections stay as they are."""
+    _threads.close_after_calls()
+    connection_created.connect(_threads.close_with_thread)
+    connection_created.connect(_postgres.end_queries_with_process)
 
 
 @contextlib.contextmanager

@@ -18,7 +18,7 @@ from .. import Task as NativeTask
 from .._tasks.signature import is_generator, warn_of_wrapped_generator
 from . import _using
 from ._attempt import function_for, new_result
-from ._commit import after_commit, check_before_commit
+from ._commit import after_commit, check_before_commit, warn_if_manual
 from ._project import get_app
 from ._results import imported_tasks, load, new_id, update
 from .outbox import Outbox
@@ -87,6 +87,8 @@ class Backend(BaseTaskBackend):
 
         if self.options.get("on_commit", True):
             check_before_commit(native, item)
+            if not outbox:
+                warn_if_manual()
             after_commit(send)
         else:
             send()

@@ -1,5 +1,6 @@
 """`manage.py ftqueue_worker`, with the flags of `python -m ftqueue`."""
 
+import functools
 import logging
 from argparse import ArgumentParser
 from typing import Any
@@ -12,6 +13,8 @@ from django.utils.module_loading import autodiscover_modules
 from .... import App, Error
 from ...._logger import enable_again
 from ...._supervisor import command, logs
+from ...._tasks.worker import CONCURRENCY
+from ..._postgres import warn_of_small_pools
 from ..._project import get_app
 
 
@@ -48,9 +51,15 @@ class Command(BaseCommand):
             elif flags["declare"]:
                 self._load().declare(prune=True)
             else:
-                command.work(self._load, flags, settings.SETTINGS_MODULE or "__main__", is_loaded=True)
+                load = functools.partial(self._load_for_work, flags["concurrency"] or CONCURRENCY)
+                command.work(load, flags, settings.SETTINGS_MODULE or "__main__", is_loaded=True)
         except (Error, ValueError) as error:
             raise CommandError(str(error)) from error
+
+    def _load_for_work(self, concurrency: int) -> App:
+        app = self._load()
+        warn_of_small_pools(concurrency)
+        return app
 
     def _load(self) -> App:
         self.check()
