@@ -14,7 +14,7 @@ use super::{Caller, interruptible, jobs, named, print, queue_name, tell, workers
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
 use crate::cli::output::paste::quoted_visibly;
-use crate::client::{CallError, Client, Queue, QueueInfo, QueueUpdate};
+use crate::client::{CallError, Client, Overrides, Queue, QueueInfo, QueueUpdate};
 use crate::model::operation::work::limits::{MAX_NAME, PAUSED_BEFORE};
 use crate::model::operation::{RESULTS, is_internal, prefix_of};
 
@@ -188,6 +188,17 @@ impl Action {
             let update = QueueUpdate::default().clear_override(PAUSED).must_exist(true);
             client.update_queue(&queue, update.remove_annotation(PAUSED_BEFORE)).await?;
         } else {
+            // A resume that fails must keep the pause beneath the override, which can protect the queue after a restore.
+            if self == Self::Resume {
+                let now = client.get_queue(&queue).await?.answer;
+                if now.paused && overrides_of_pause(&now).is_some() {
+                    tell(&format!(
+                        "warning: an override pauses {}, so it stays as it is",
+                        named(&queue)
+                    ));
+                    return Ok(None);
+                }
+            }
             // Somebody can have deleted the queue since it was listed.
             let update = QueueUpdate::default().paused(self == Self::Pause).must_exist(true);
             let set = client.update_queue(&queue, update).await?.answer;
@@ -197,6 +208,10 @@ impl Action {
         }
         Ok(Some(held))
     }
+}
+
+fn overrides_of_pause(queue: &QueueInfo) -> Option<&Overrides> {
+    queue.overrides().filter(|it| it.settings.iter().any(|it| it == PAUSED))
 }
 
 /// Runs `pause` or `resume`.
@@ -228,9 +243,7 @@ pub(super) async fn resume_restored(target: &TargetArguments) -> io::Result<Exit
             Err(error) => return caller.failed("resume", &error),
         };
         for queue in page.entries.iter().filter(|it| is_meant(it)) {
-            let overrides =
-                queue.overrides().filter(|it| it.settings.iter().any(|it| it == PAUSED));
-            let Some(beneath) = overrides else { continue };
+            let Some(beneath) = overrides_of_pause(queue) else { continue };
             found.push((queue.name.clone(), 0));
             still_paused.extend(beneath.paused.then(|| queue.name.clone()));
         }

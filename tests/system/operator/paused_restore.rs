@@ -82,6 +82,8 @@ async fn nothing_runs_until_the_operator_resumes_and_earlier_pauses_stay() {
     let plain = at(&new, "resume --prefix shop");
     assert_eq!(plain.exit, 1, "{plain:?}");
     assert!(plain.out.starts_with("resumed 0 queues") && plain.err.contains("add --restored"));
+    // This one keeps the pause that the backup had, so `held` stays paused below.
+    assert_eq!(at(&new, "resume --prefix held").exit, 1);
 
     assert!(done(&new, "pause kept --override").err.contains("run `ftqueue pause kept`"));
     done(&new, "pause kept");
