@@ -107,7 +107,7 @@ QUEUED = """
 
 def test_lines_past_the_limit_are_counted_and_the_others_are_written_at_exit():
     program = """
-        handler.addFilter(lambda _: is_open.wait())
+        handler.flush = is_open.wait
         for number in range(1200):
             log.warning("%d", number)
         is_open.set()
@@ -130,12 +130,34 @@ def test_neither_a_fork_nor_a_crash_loses_a_line():
     assert python(QUEUED + program) == "before\nin the fork\nafter\n"
 
 
-def test_a_handler_sees_the_callers_context_and_can_raise():
+def test_a_formatter_sees_the_callers_context():
     program = """
         trace = contextvars.ContextVar("trace")
-        handler.addFilter(lambda record: record.msg == trace.get())
-        log.warning("raises LookupError")
+        handler.format = lambda _: trace.get()
         trace.set("seen")
-        log.warning("seen")
+        log.warning("line")
     """
     assert python(QUEUED + program) == "seen\n"
+
+
+def test_filters_and_other_handlers_stay_on_the_callers_thread():
+    program = """
+        class Shipper(logging.Handler):
+            def emit(self, record):
+                print(threading.current_thread().name)
+
+        logging.root.addHandler(Shipper())
+        handler.addFilter(lambda _: print(threading.current_thread().name))
+        log.warning("filtered out")
+    """
+    assert python(QUEUED + program) == "MainThread\nMainThread\n"
+
+
+def test_a_slow_log_gets_all_its_lines_at_exit():
+    program = """
+        _log_queue._PATIENCE, _log_queue._AT_EXIT = 0, 2
+        handler.flush = lambda: is_open.wait(0.1)
+        for number in range(40):
+            log.warning("%d", number)
+    """
+    assert python(QUEUED + program).split() == [str(number) for number in range(40)]

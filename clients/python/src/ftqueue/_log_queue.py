@@ -1,6 +1,7 @@
 """A log can block for ever, as a full pipe does. That must not keep a worker from renewing, settling or supervising.
 
-So in a worker's process, one thread calls the handlers of the logger `ftqueue`.
+So in a worker's process, one thread writes the lines of the logger `ftqueue` to streams. Other handlers, and all
+filters, stay on the caller's thread: they can need its event loop or its database connection.
 """
 
 import atexit
@@ -15,9 +16,10 @@ import time
 import traceback
 from collections import deque
 from collections.abc import Callable
+from functools import partial
 
 log = logging.getLogger("ftqueue")
-# In seconds: a log that is this far behind counts as blocked, and a process that exits waits this long for it.
+# In seconds: a log that is this far behind counts as blocked, and a process that exits waits this long for a line.
 _PATIENCE = 0.25
 _AT_EXIT = 5.0
 _BACKLOG = 1000
@@ -39,7 +41,8 @@ class _Writer:
         self.process = os.getpid()
         self._lines: deque[_Line] = deque()
         self._wakes: queue.SimpleQueue[None] = queue.SimpleQueue()
-        threading.Thread(target=self._run, name="ftqueue-log", daemon=True).start()
+        self.thread = threading.Thread(target=self._run, name="ftqueue-log", daemon=True)
+        self.thread.start()
 
     def add(self, write: Callable[[], object]) -> None:
         """Waits for the write, unless the log is blocked. So a crash loses no line, and a job's own keep their places."""
@@ -53,11 +56,14 @@ class _Writer:
             line.unwritten.acquire(timeout=max(self._lines[0].time + _PATIENCE - time.monotonic(), 0))
 
     def flush(self, seconds: float) -> bool:
-        deadline = time.monotonic() + seconds
         # A stop can have ended `add` halfway.
         self._wakes.put(None)
-        while self._lines and time.monotonic() < deadline:
+        fewest, since = len(self._lines), time.monotonic()
+        while self._lines and time.monotonic() < since + seconds:
             time.sleep(0.01)
+            # A slow log is not a blocked one.
+            if len(self._lines) < fewest:
+                fewest, since = len(self._lines), time.monotonic()
         return not self._lines
 
     def _run(self) -> None:
@@ -71,10 +77,7 @@ class _Writer:
         try:
             line.context.run(line.write)
             if line.dropped_after:
-                message, count = "the log was blocked, so %d lines were dropped", (line.dropped_after,)
-                type(log).callHandlers(
-                    log, log.makeRecord(log.name, logging.WARNING, __file__, 0, message, count, None)
-                )
+                log.warning("the log was blocked, so %d lines were dropped", line.dropped_after)
         except BaseException:  # noqa: BLE001 - later lines need this thread
             with contextlib.suppress(Exception):
                 traceback.print_exc()
@@ -89,19 +92,45 @@ def start() -> None:
     if not _own_writer():
         _writer = _Writer()
         # Unlike a handler of ours, this leaves the application's configuration as it is, and its later changes too.
-        vars(log)["callHandlers"] = lambda record: add(lambda: type(log).callHandlers(log, record))
+        vars(log)["callHandlers"] = _call_handlers
         atexit.register(_at_exit)
 
 
+def _call_handlers(record: logging.LogRecord) -> None:
+    handlers, logger = [logging.lastResort], log
+    while True:
+        handlers += logger.handlers
+        if not (logger.propagate and logger.parent):
+            break
+        logger = logger.parent
+    for handler in handlers:
+        is_stream = isinstance(handler, logging.StreamHandler) and not isinstance(handler, logging.FileHandler)
+        if handler and is_stream and type(handler).handle is logging.Handler.handle:
+            vars(handler).setdefault("handle", partial(_handle, handler))
+    type(log).callHandlers(log, record)
+
+
+def _handle(handler: logging.Handler, record: logging.LogRecord) -> object:
+    def write() -> None:
+        with handler.lock or contextlib.nullcontext():
+            handler.emit(passed if isinstance(passed, logging.LogRecord) else record)
+
+    if record.name != log.name:
+        return type(handler).handle(handler, record)
+    if passed := handler.filter(record):
+        add(write)
+    return passed
+
+
 def add(write: Callable[[], object]) -> None:
-    if writer := _own_writer():
+    if (writer := _own_writer()) and writer.thread.ident != threading.get_ident():
         writer.add(write)
     else:
         write()
 
 
 def flush(seconds: float = 1.0) -> bool:
-    """Returns whether all lines are written."""
+    """Waits up to `seconds` for each line. Returns whether all are written."""
     return writer.flush(seconds) if (writer := _own_writer()) else True
 
 
