@@ -25,7 +25,7 @@ pub(crate) struct Action {
 }
 
 impl Action {
-    /// The detail of a purge whose jobs are in a file.
+    /// The detail of a purge whose caller says that its jobs are in a file.
     pub(crate) const EXPORTED: &str = "saved by export --remove";
 
     /// Whether programs do this all day. Any other detail of a purge means a single id or key.
@@ -37,10 +37,7 @@ impl Action {
 
     /// Whether somebody may want its jobs back.
     pub(crate) fn is_loss(&self) -> bool {
-        matches!(self.kind, "purged" | "deleted")
-            && self.count > 0
-            && !self.is_routine()
-            && self.detail != Self::EXPORTED
+        matches!(self.kind, "purged" | "deleted") && self.count > 0 && !self.is_routine()
     }
 
     /// Once too many wait, keeps only the newest quarter, and what matters most before it.
