@@ -5,7 +5,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"time"
 
 	"ftqueue/api"
 )
@@ -43,7 +42,7 @@ func (r *release) takeOver(ctx context.Context, due []string, notes map[string][
 		stays := func(pattern string) bool {
 			return r.isRefused(pattern) || (slices.Contains(before, pattern) && !matchesAny(successors, pattern))
 		}
-		undone, err := r.clear(ctx, queue, others, of("setting", queue), running, stays, successors)
+		undone, err := r.clear(ctx, queue, others, of("setting", queue), running, stays)
 		if err == nil {
 			r.undone = append(r.undone, where(undone, r.isNews)...)
 			// A subscription stays while its successor is refused, or its old name is in use. A later round needs its note.
@@ -114,12 +113,12 @@ func (r *release) store(ctx context.Context, queue string, earlier []note) error
 }
 
 // clear removes what only other releases have declared for the queue. It returns the notes that it has undone.
-func (r *release) clear(ctx context.Context, queue string, others, earlier []note, running map[string]bool, stays func(string) bool, successors []string) (undone []note, err error) {
+func (r *release) clear(ctx context.Context, queue string, others, earlier []note, running map[string]bool, stays func(string) bool) (undone []note, err error) {
 	// The release that returns to an unused queue needs its keys, and freed keys never come back.
 	outdated := where(earlier, func(n note) bool { return r.settings[queue][n.Setting] == "" && (r.hasClaim(queue) || !n.keepsKeys()) })
 	if err = r.undo(ctx, r.noteOf(queue), others, outdated, running); err == nil {
 		lost := where(patternsIn(others...), func(pattern string) bool { return !slices.Contains(r.patterns(queue), pattern) && !stays(pattern) })
-		err = r.unsubscribe(ctx, queue, lost, patternsIn(where(others, func(n note) bool { return running[n.Release] })...), successors)
+		err = r.unsubscribe(ctx, queue, lost)
 	}
 	if errors.Is(err, ErrDenied) || errors.Is(err, ErrInvalidRequest) {
 		r.config.Logger.Warn("the queue can keep old schedules and settings", "queue", queue, "error", err)
@@ -131,8 +130,8 @@ func (r *release) clear(ctx context.Context, queue string, others, earlier []not
 	return slices.Concat(others, outdated), err
 }
 
-// unsubscribe notes the events that are left as orphans, unless a running release has their pattern.
-func (r *release) unsubscribe(ctx context.Context, queue string, lost, handled, successors []string) error {
+// unsubscribe leaves the events: an app without a name can handle them, and it leaves no notes.
+func (r *release) unsubscribe(ctx context.Context, queue string, lost []string) error {
 	if len(lost) == 0 {
 		return nil
 	}
@@ -152,9 +151,6 @@ func (r *release) unsubscribe(ctx context.Context, queue string, lost, handled, 
 		}
 		if value(response).Removed {
 			log.Info("unsubscribed from a topic that the app no longer handles")
-			if r.hasClaim(queue) && !slices.Contains(handled, pattern) {
-				r.orphans[orphan{queue: queue, pattern: pattern, spared: &spec{topics: successors}}] = time.Now().Add(orphanPatience)
-			}
 		}
 	}
 	return nil

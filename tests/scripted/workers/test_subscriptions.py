@@ -51,21 +51,24 @@ def test_a_dropped_topic_is_unsubscribed_at_once_and_old_workers_get_its_events(
     assert (patterns(bench), bench.jobs("dead")) == (["paid"], [])
 
 
-@pytest.mark.parametrize("in_mail", [[], ["paid"]], ids=["moved", "dropped"])
-def test_the_events_of_a_dropped_subscriber_do_not_hold_up_their_group(bench, in_mail):
-    other_release(bench, {QUEUE: ["paid", "sent.*"], "mail": in_mail})
-    for topic, group in [
-        ("sent.a", "g"),
-        ("sent.b", "g"),
-        ("sent.c", ""),
-        ("paid", "h"),
-    ]:
-        bench.client.publish(topic, "{}", group=group)
-    [behind] = bench.send("sleep", group="g")
-    deploy(bench, topic_queue="mail")
-    # The events of a subscriber that has moved wait for `ftqueue move`.
-    assert [it.topic for it in bench.jobs("dead")] == ["sent.a", "sent.b", *in_mail]
-    bench.until("the group goes on", lambda: behind in bench.done())
+@pytest.mark.parametrize(
+    ("app", "pattern"),
+    [("billing", "sent.*"), ("billing", "sent.a"), ("", "sent.a*")],
+    ids=["wider", "narrower", "unnamed"],
+)
+def test_a_dropped_subscriber_leaves_its_events_to_another_app(bench, app, pattern):
+    other_release(bench, {QUEUE: ["paid", "sent.a*"]})
+    # An app without a name leaves no notes, so nothing proves that an event is unwanted.
+    if app:
+        other_release(bench, {QUEUE: [pattern]}, runs=True, app=app)
+    bench.client.publish("sent.a", "{}", group="g")
+    deploy(bench, topic_queue=QUEUE)
+    assert "sent.a*" not in patterns(bench)
+    assert bench.jobs("dead") == []
+    bench.worker.terminate()
+    bench.worker.wait()
+    bench.start(app=app, topic=pattern, topic_queue=QUEUE)
+    bench.until("the other app has run the event", lambda: not bench.jobs())
 
 
 def test_a_subscriber_that_moves_leaves_another_app_its_subscription(bench):

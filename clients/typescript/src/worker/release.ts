@@ -189,7 +189,7 @@ export class Release {
       const renamed = patternsIn(before).filter((lost) => !successors.some((it) => matches(it, lost)));
       // A subscription stays while its successor is refused, or its old name is in use. A later round needs its note.
       const spared = [...this.missing.patterns, ...renamed];
-      const undone = await this.#undo(queue, othersOf(queue), notes.setting, running, spared, successors);
+      const undone = await this.#undo(queue, othersOf(queue), notes.setting, running, spared);
       for (const { id } of undone) this.#undone.add(id);
       const over = undone.filter(({ patterns }) => !patterns.some((it) => spared.includes(it)));
       // A worker of another release may be storing at this moment. So its notes stay for one more round.
@@ -228,14 +228,7 @@ export class Release {
   }
 
   /** Removes what only other releases have declared for the queue. Returns the notes that it has undone. */
-  async #undo(
-    queue: string,
-    others: Note[],
-    earlier: Note[],
-    running: Set<string>,
-    spared: string[],
-    successors: string[],
-  ): Promise<Note[]> {
+  async #undo(queue: string, others: Note[], earlier: Note[], running: Set<string>, spared: string[]): Promise<Note[]> {
     const [{ app }, register] = [this, this.#register];
     const { schedules, patterns } = this.#namesIn(queue);
     const [settings, noted] = [register.settingsOf(queue), earlier.filter((note) => note.queue === queue)];
@@ -262,14 +255,12 @@ export class Release {
       for (const schedule of keyed) await storeSchedule(app, schedule).catch(ignore("RESOURCE_EXHAUSTED"));
       const lost = patternsIn(others).filter((it) => !patterns.includes(it) && !spared.includes(it));
       const neighbours = lost.length ? await ofOtherApps(app) : [];
-      const handled = patternsIn(others.filter(({ release }) => running.has(release)));
+      // The events stay: an app without a name can handle them, and it leaves no notes.
       for (const pattern of lost) {
         const other = neighbours.find((it) => it.queue === queue && it.pattern === pattern);
         if (other) app.logger.warn(oneLine(`${queue} stays subscribed to '${pattern}' for the app '${other.name}'`));
         if (other || !(await app.client.call("Unsubscribe", { queue, pattern }).catch(ignore("NOT_FOUND")))?.removed) continue;
         tell(`subscription ${pattern}`);
-        if (this.#claims.includes(queue) && !handled.includes(pattern))
-          await this.#orphans.cancelEvents(queue, pattern, successors);
       }
       for (const note of outdated) await register.restore(note);
     } catch (error) {

@@ -195,7 +195,7 @@ class Release:
         for queue in reversed(due):
             successors = [*self._declared.patterns(queue), *gained]
             spared = self._missing.patterns() | self._renamed(queue, stored[queue], running, successors)
-            undone = yield from self._undo(queue, stored[queue], earlier, running, spared, successors)
+            undone = yield from self._undo(queue, stored[queue], earlier, running, spared)
             self._undone.update(note.id for note in undone)
             # A subscription stays while its successor is refused, or its old name is in use. A later round needs its note.
             over = [it for it in undone if spared.isdisjoint(it.fields.get("patterns", ()))]
@@ -222,13 +222,7 @@ class Release:
                     log.warning(_TWICE, note.fields["queue"], kind, name, queue)
 
     def _undo(
-        self,
-        queue: str,
-        stored: list[Note],
-        earlier: list[Note],
-        running: set[str],
-        spared: set[str],
-        successors: list[str],
+        self, queue: str, stored: list[Note], earlier: list[Note], running: set[str], spared: set[str]
     ) -> Steps[list[Note]]:
         """Removes what only other releases have declared for the queue. Returns the notes that it has undone."""
         session, schedules = self._session, list(self._declared.schedules(queue))
@@ -260,12 +254,10 @@ class Release:
                 if other.queue == queue and other.pattern in lost:
                     lost.remove(other.pattern)
                     log.warning("queue %r stays subscribed to %r for the app %r", queue, other.pattern, other.app)
-            handled = _patterns(it for it in others if it.fields["release"] in running)
+            # The events stay: an app without a name can handle them, and it leaves no notes.
             for pattern in lost:
                 if (yield from topics.unsubscribe(session, queue, pattern)):
                     log.info("unsubscribed queue %r from %r: app %r no longer handles it", queue, pattern, app)
-                    if queue in self._claims and pattern not in handled:
-                        yield from self._orphans.cancel_events(queue, pattern, successors)
             for note in outdated:
                 yield from undo.restore(session, note)
         except (Denied, InvalidRequest) as error:
