@@ -156,6 +156,8 @@ func (c *Client) prepare(ctx context.Context, job *NewJob) error {
 
 func (c *Client) encode(job *NewJob) error {
 	c.scope(job)
+	defer func(args any) { job.Args = args }(job.Args)
+	job.Args = c.addressable(job.Args)
 	err := job.encode()
 	if err == nil && !job.isForwarded && c.refusesText(job.Args, job.Body) {
 		return invalid("cannot encode a job of %s: %v", cmp.Or(job.Task, job.Topic), errNotUTF8)

@@ -32,6 +32,7 @@ type Config struct {
 	//   - After [AllowFailures], a retry of the failed children judges the join again.
 	//   - A function that returns nil after its [TimeLimit] or [Worker.Abort] has ended its context counts as stopped, not as done.
 	//   - In a value of type any, an integer that a float64 would round arrives as an int64, a uint64 or else a json.Number.
+	//   - A field whose MarshalJSON has a pointer receiver, such as a big.Int, is encoded by that method.
 	//   - A string that is not valid UTF-8 is refused in arguments, results, steps and signals, instead of arriving with U+FFFD.
 	//   - A worker creates the dead-letter queues that its settings name.
 	//   - A worker with schedules or topics needs App.

@@ -14,11 +14,30 @@ var errNotUTF8 = errors.New("it has a string that is not valid UTF-8: use []byte
 
 // marshal encodes an application's value.
 func (c *Client) marshal(value any) ([]byte, error) {
+	value = c.addressable(value)
 	encoded, err := marshal(value)
 	if err == nil && c.refusesText(value, encoded) {
 		return nil, errNotUTF8
 	}
 	return encoded, err
+}
+
+// addressable returns a pointer to a copy. Otherwise encoding/json skips a MarshalJSON with a pointer receiver, and a big.Int becomes {}.
+func (c *Client) addressable(value any) any {
+	v := reflect.ValueOf(value)
+	if !c.hasDefaults() || (v.Kind() != reflect.Struct && v.Kind() != reflect.Array) {
+		return value
+	}
+	if batch, ok := value.(newBatch); ok {
+		batch.args, batch.children = c.addressable(batch.args), slices.Clone(batch.children)
+		for i, child := range batch.children {
+			batch.children[i].Args = c.addressable(child.Args)
+		}
+		return batch
+	}
+	pointer := reflect.New(v.Type())
+	pointer.Elem().Set(v)
+	return pointer.Interface()
 }
 
 // refusesText reports whether bytes of a value would arrive as U+FFFD. A value can also have that character on purpose.

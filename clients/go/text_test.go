@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"math/big"
 	"testing"
 
 	"ftqueue"
@@ -63,5 +64,30 @@ func TestInvalidUTF8InAResultOrAStepMakesItsJobDead(t *testing.T) {
 	})
 	for _, id := range must(task.SendMany(s.ctx, s.client, numbers(2))) {
 		s.isDeadAfterwards(id, "not valid UTF-8: use []byte")
+	}
+}
+
+type payment struct {
+	Wei     big.Int
+	Results []payment
+}
+
+func TestAMarshalerWithAPointerReceiverIsUsed(t *testing.T) {
+	old, _ := onFake(t)
+	s := old.switched()
+	sum, task := payment{Wei: *big.NewInt(7)}, ftqueue.NewResultTask[payment, payment]("pay", ftqueue.Queue(s.queue), keep)
+	task.Handle(s.worker, func(ctx context.Context, job *ftqueue.Job, args payment) (payment, error) {
+		return ftqueue.Step(ctx, job, "add", func() (total payment, _ error) {
+			for _, it := range append(args.Results, args) {
+				total.Wei.Add(&total.Wei, &it.Wei)
+			}
+			return total, nil
+		})
+	})
+	ids := must(s.client.Send(s.ctx, task.With(sum), task.After(task.Each([]payment{sum}), sum)))
+	s.drain()
+	for i, want := range []string{"7", "14"} {
+		s.equal(must(task.Status(s.ctx, s.client, ids[i])).State, "done")
+		s.equal(new(must(task.Result(s.ctx, s.client, ids[i]))).Wei.String(), want)
 	}
 }
