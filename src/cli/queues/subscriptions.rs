@@ -15,9 +15,10 @@ use super::{Caller, motion, named, names, print, queue_name, tell};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
 use crate::client::{CallError, Client, NewSubscription, Subscription};
+use crate::model::operation::prefix_of;
 use crate::model::operation::work::{TopicPattern, is_topic};
 use crate::model::text::shown_apart;
-use crate::net::proto::ListQueueStatusesRequest;
+use crate::net::proto::{ListQueueStatusesRequest, ListResourcesRequest};
 
 /// The most entries of a page.
 const PAGE: u32 = 1_000;
@@ -153,6 +154,8 @@ struct Row<'a> {
     lossy: bool,
     #[serde(flatten)]
     fill: Fill,
+    /// Whether the queue's prefix has used 80 % of its quota of memory or disk.
+    near_quota: bool,
 }
 
 impl Row<'_> {
@@ -163,6 +166,8 @@ impl Row<'_> {
             _ => format!("{} of {}", text(held), text(most)),
         };
         let note = match (at_limit, self.lossy) {
+            (false, false) if self.near_quota => "quota: can hold up",
+            (false, true) if self.near_quota => "quota: can drop",
             (false, _) => "",
             (true, false) => "full: holds up",
             (true, true) => "full: drops",
@@ -193,9 +198,11 @@ pub(super) async fn list(arguments: ListArguments) -> io::Result<Exit> {
             return names::failed(&caller, "subscriptions", queue, &error).await;
         }
     };
+    let tight = near_quota(&caller.client).await;
     // A queue without a fill was deleted meanwhile, and so were its subscriptions.
     let rows = subscriptions.iter().filter_map(|Subscription { queue, pattern, lossy }| {
-        Some(Row { queue, pattern, lossy: *lossy, fill: *fills.get(queue)? })
+        let near_quota = tight.contains(prefix_of(queue));
+        Some(Row { queue, pattern, lossy: *lossy, fill: *fills.get(queue)?, near_quota })
     });
     let mut rows: Vec<_> = rows.collect();
     rows.sort_by_key(|row| row.queue);
@@ -229,6 +236,14 @@ pub(super) async fn all(
             return Ok(subscriptions);
         }
     }
+}
+
+/// The prefixes whose quotas may refuse a call. An older replica has no quotas, and fails this call.
+async fn near_quota(client: &Client) -> BTreeSet<String> {
+    let all = client.read(ListResourcesRequest { limit: 1 }).await.unwrap_or_default().resources;
+    let of_size = all.into_iter().filter(|it| matches!(&*it.name, "memory" | "disk"));
+    let holders = of_size.flat_map(|it| it.holders).filter(|it| !it.hidden && it.quota > 0);
+    holders.filter(|it| it.held >= it.quota / 5 * 4).map(|it| it.holder).collect()
 }
 
 /// Asks for each queue by its name, because a cluster can have far more queues than subscriptions.

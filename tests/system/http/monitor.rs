@@ -94,6 +94,26 @@ async fn a_queue_says_why_it_does_not_move() {
 }
 
 #[tokio::test]
+async fn a_subscribers_quota_is_named_when_it_holds_up_a_publisher() {
+    let (cluster, ports) = start(1, &[QUICK]).await;
+    let (port, endpoints) = (&ports[0], endpoints(&cluster));
+    let said = |words: &[&str]| run(&[words, &["--endpoints", &endpoints]].concat()).out;
+    said(&["subscribe", "billing.invoices", "paid"]);
+    push(port, "billing.invoices", 100, json!({}));
+    assert!(!said(&["subscriptions"]).contains("quota"));
+    said(&["quota", "billing", "--memory", "1KiB"]);
+    push(port, "shop", 2, json!({}));
+    let acks = receive(port, "shop", "w", 1);
+    let commit = json!({ "acks": acks, "pushes": [{ "topic": "paid", "items": [{}] }] });
+    wait_for("the notes", || {
+        assert_eq!(port.post("Queues/Commit", &commit.to_string()).refusal(), "429 QUEUE_AT_LIMIT");
+        let tables = said(&["queues", "shop"]) + &said(&["subscriptions"]);
+        let is_told = tables.contains("next queue full") && tables.contains("quota: can hold up");
+        if is_told { Ok(()) } else { Err(tables) }
+    });
+}
+
+#[tokio::test]
 async fn a_stage_that_waits_for_the_next_is_not_said_to_lack_workers() {
     let (cluster, ports) = start(1, &[QUICK]).await;
     let port = &ports[0];

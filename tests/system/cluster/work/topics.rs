@@ -86,7 +86,7 @@ async fn a_full_queue_holds_up_the_publisher_unless_it_is_lossy() {
     until("the full queue shows", || full()[1]["at_limit"] == true);
     let large = json!({
         "queue": "large", "pattern": "*", "lossy": false,
-        "items": 1, "max_items": 0, "bytes": 1, "max_bytes": 0, "at_limit": false,
+        "items": 1, "max_items": 0, "bytes": 1, "max_bytes": 0, "at_limit": false, "near_quota": false,
     });
     assert_eq!(full()[0], large);
 

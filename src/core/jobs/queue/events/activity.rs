@@ -32,7 +32,7 @@ pub struct ItemEvents {
     pub dropped: u64,
     /// A schedule pushed them.
     pub fired: u64,
-    /// Their acks were refused, because a queue of their follow-ups was at a limit.
+    /// Their acks were refused, because a queue of their follow-ups was at a limit or a quota.
     pub held_up: u64,
 }
 

@@ -98,12 +98,14 @@ impl Queues {
             Some((*id, Load { items: 1, size: queue.freed_by_removal(&*queue.record(*item)?) }))
         }));
         let plan = self.plan_batches(batches, !leaving.is_empty(), last_body);
-        self.check_queues(&plan, &leaving).inspect_err(|_| {
-            acks.iter().for_each(|it| self.note(it.queue, |events| events.held_up += 1));
-        })?;
         let arrivals =
             plan.iter().filter(|it| it.new.target.parent.is_none()).map(Planned::arrival);
-        self.admission().admit_to_quotas(arrivals, acks.iter().map(|it| it.queue), &leaving)?;
+        let fits = self.check_queues(&plan, &leaving).and_then(|()| {
+            self.admission().admit_to_quotas(arrivals, acks.iter().map(|it| it.queue), &leaving)
+        });
+        fits.inspect_err(|_| {
+            acks.iter().for_each(|it| self.note(it.queue, |events| events.held_up += 1));
+        })?;
         leaving.extend(beside.less.map(|(queue, size)| (queue, Load { items: 0, size })));
         let targets = Vec::from_iter(plan.iter().filter_map(|batch| batch.new.queue));
         let new = plan.iter().filter(|it| it.new.queue.is_none()).map(|it| it.new.target.name);
