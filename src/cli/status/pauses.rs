@@ -52,18 +52,22 @@ impl Pauses {
                 .copied()
                 .filter(|it| *self.0.get(*it).unwrap_or(&Kind::Ordinary) == kind);
             let first = held.next()?;
-            let (all, name) = (first_of(first, &Vec::from_iter(held)), quoted_visibly(first));
-            Some(match kind {
-                Kind::Ordinary => {
-                    format!(" For {all}, run `ftqueue resume {name}`.")
-                }
-                Kind::Override => format!(
-                    " An override, from `restore --paused` or `pause --override`, holds {all}: run `ftqueue resume {name} --restored`."
-                ),
-                Kind::Both => format!(
-                    " Both an override and an ordinary pause hold {all}: run `ftqueue resume {name} --restored`, and then `ftqueue resume {name}`."
-                ),
-            })
+            let others = Vec::from_iter(held);
+            let (all, name) = (first_of(first, &others), quoted_visibly(first));
+            let rest = if others.is_empty() { "" } else { " Do the same for the others." };
+            Some(
+                match kind {
+                    Kind::Ordinary => {
+                        format!(" For {all}, run `ftqueue resume {name}`.")
+                    }
+                    Kind::Override => format!(
+                        " An override, from `restore --paused` or `pause --override`, holds {all}: run `ftqueue resume {name} --restored`."
+                    ),
+                    Kind::Both => format!(
+                        " Both an override and an ordinary pause hold {all}: run `ftqueue resume {name} --restored`, and then `ftqueue resume {name}`."
+                    ),
+                } + rest,
+            )
         };
         [Kind::Ordinary, Kind::Override, Kind::Both].into_iter().filter_map(cure).collect()
     }

@@ -48,7 +48,8 @@ fn stall((stall, item_id): (Stall, u64)) -> proto::Stall {
             "other_code",
             "a worker with other code",
             "Their arguments or saved steps do not fit the code of the workers that got them. Finish the deploy, or start a \
-             worker with the code that they began with. Most fail after a day. Until then, one without sleeps or signals holds up its group.",
+             worker with the code that they began with. If `ftqueue peek` shows a malformed value instead, cancel that job. \
+             Most fail after a day. Until then, one without sleeps or signals holds up its group.",
         ],
         Stall::UnknownTask => [
             "unknown_task",

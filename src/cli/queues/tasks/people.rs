@@ -83,7 +83,7 @@ fn row((status, names): &Named<'_>, has_figures: bool) -> [String; 11] {
 fn error((status, names): &Named<'_>) -> Option<String> {
     let TaskFigures { failed, died, error, error_count, .. } =
         status.figures.as_ref().filter(|it| it.error_count > 0)?;
-    let died = if *died > 0 { format!(", {died} died") } else { String::new() };
+    let died = if *died > 0 { format!("; {died} died in all") } else { String::new() };
     let error = if error.is_empty() { "(no text)".to_owned() } else { shown(error) };
     Some(format!("  {} ({error_count} of {failed}{died}): {error}", names.join(" in ")))
 }
