@@ -181,6 +181,71 @@ async fn only_purged_and_deleted_jobs_come_back_and_the_lost_ones_are_counted() 
 }
 
 #[tokio::test]
+async fn a_purged_job_that_has_saved_since_the_backup_needs_flow_jobs() {
+    let (cluster, folder) = (Cluster::start_with(1, &[QUICK]).await, tempfile::tempdir().unwrap());
+    let client = client_of(&cluster);
+    let [backup, file] = ["backup", "jobs"].map(|it| folder.path().join(it).display().to_string());
+    said(&cluster, "send q reports saves dies");
+    said(&cluster, &format!("backup {backup}"));
+    let held = leases(&take(&client, "q", "w", 3).await);
+    let save = |index: usize| ftqueue::Save::new(held[index], 1);
+    for save in [save(0).progress(1, 2), save(1).checkpoint("paid"), save(2).checkpoint("paid")] {
+        client.save(save).await.unwrap();
+    }
+    client.release(&held[2..], Release::failed("no").dead()).await.unwrap();
+    client.release(&held[..2], Release::untried()).await.unwrap();
+    (1..=3).for_each(|id| drop(said(&cluster, &format!("purge q --id {id}"))));
+
+    let (lines, told) = said(&cluster, &format!("export q --backup {backup} --purged"));
+    assert!(told.contains("2 of them saved steps") && told.contains("Ids: 2, 3\n"), "{told}");
+    assert_eq!(each(&records(&lines), "state"), json!(["ready", "ready", "dead"]));
+    fs::write(&file, lines).unwrap();
+    let (exit, _, err) = run(&cluster, &["import", "q", &file]);
+    assert!(exit == 1 && err.starts_with("line 2:") && err.contains("--flow-jobs"), "{err}");
+    assert_eq!(bodies(&cluster, "q"), json!(["reports"]));
+    said(&cluster, &format!("import q {file} --flow-jobs rerun"));
+    assert_eq!(bodies(&cluster, "q"), json!(["reports", "saves"]));
+}
+
+#[tokio::test]
+async fn an_event_without_a_task_is_warned_of_stopped_at_or_skipped() {
+    let (cluster, folder) = (Cluster::start_with(1, &[QUICK]).await, tempfile::tempdir().unwrap());
+    let file = folder.path().join("jobs").display().to_string();
+    for line in
+        ["subscribe q t", "send q job", "publish t plain", "publish t named --header task=x"]
+    {
+        said(&cluster, line);
+    }
+    let (lines, told) = said(&cluster, "export q");
+    assert!(told.contains("topic of 2 of them") && told.contains("--events stop"), "{told}");
+    fs::write(&file, &lines).unwrap();
+    let all = json!(["job", "plain", "named"]);
+    for (queue, flag, warns, imported) in [
+        ("usual", "", true, &all),
+        ("detach", " --events detach", false, &all),
+        ("skip", " --events skip", false, &json!(["job"])),
+    ] {
+        let (_, err) = said(&cluster, &format!("import {queue} {file}{flag}"));
+        assert_eq!((err.contains("warning"), &bodies(&cluster, queue)), (warns, imported), "{err}");
+    }
+
+    // The task that a publisher has named does not count.
+    let mut edited = records(&lines);
+    for line in [2, 3] {
+        let (exit, _, err) = run(&cluster, &["import", "stop", &file, "--events", "stop"]);
+        assert!(
+            exit == 1 && err.starts_with(&format!("line {line}: this job is an event")),
+            "{err}"
+        );
+        assert_eq!(bodies(&cluster, "stop").as_array().unwrap().len(), line - 1);
+        edited[line - 1]["task"] = json!("audit");
+        fs::write(&file, Vec::from_iter(edited.iter().map(Value::to_string)).join("\n")).unwrap();
+    }
+    said(&cluster, &format!("import stop {file} --events stop"));
+    assert_eq!(each(&json(&cluster, &["peek", "stop"]), "task"), json!([null, "audit", "audit"]));
+}
+
+#[tokio::test]
 async fn a_group_is_exported_in_the_order_in_which_it_runs() {
     let (cluster, folder) = (Cluster::start_with(1, &[QUICK]).await, tempfile::tempdir().unwrap());
     let (client, file) = (client_of(&cluster), folder.path().join("backup").display().to_string());

@@ -258,7 +258,7 @@ async fn from_queue(
             (page.items, page.places) = (only(page.items, &taken), only(page.places, &taken));
             removal.note(&request, &page.items, page.next_lease);
         }
-        output.write(page.items, &page.places, since_1970(SystemTime::now()))?;
+        output.write(page.items, &page.places, since_1970(SystemTime::now()), |_| false)?;
         request.page_token = page.next_page_token;
         if is_last || request.page_token.is_empty() {
             return Ok(());
@@ -348,7 +348,8 @@ async fn from_backup(
             page.iter_mut().zip(&mut places).for_each(|(item, place)| purged.update(item, place));
         }
         progress.advance(page.len());
-        output.write(page, &places, made)?;
+        output
+            .write(page, &places, made, |id| purged.as_ref().is_some_and(|it| it.has_saved(id)))?;
     }
     Ok(())
 }

@@ -12,6 +12,9 @@ use crate::client::Job;
 use crate::model::text::shown_json;
 use crate::net::proto::{self, item::State};
 
+/// How many ids a warning names.
+const NAMED: usize = 10;
+
 /// What `peek --json` prints, and what an import needs besides.
 #[derive(Serialize)]
 struct Line<'a> {
@@ -25,6 +28,9 @@ struct Line<'a> {
     retry_time_ms: Option<u64>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     replace: bool,
+    /// It has finished steps of which the backup knows nothing.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    saved_since_backup: bool,
 }
 
 /// Writes jobs to a file or to standard output, and counts them.
@@ -38,6 +44,9 @@ pub(super) struct Output {
     in_flows: u64,
     /// Jobs with a wait or signals, and failure handlers.
     with_signals: u64,
+    /// The ids of the jobs that have saved since the backup.
+    saved_since: Vec<u64>,
+    events: u64,
     held: Held,
     /// Whether a replica did not tell the place of a job in a group.
     lacks_places: bool,
@@ -63,6 +72,7 @@ impl Output {
         page: Vec<proto::Item>,
         places: &[proto::GroupPlace],
         time: u64,
+        has_saved_since: impl Fn(u64) -> bool,
     ) -> io::Result<()> {
         let mut out = writer(self.file.as_ref());
         for (index, mut item) in page.into_iter().enumerate() {
@@ -85,11 +95,15 @@ impl Output {
             let waits = flows::waits_for_children(&job) || job.signal_wait().is_some();
             let retry_time_ms =
                 (retries && !waits).then(|| time.saturating_add(job.time_left.as_millis() as u64));
+            self.events += u64::from(job.topic().is_some());
+            let saved_since_backup = has_saved_since(job.id);
+            self.saved_since.extend(saved_since_backup.then_some(job.id));
             let line = Line {
                 item: ItemRecord::from(&job),
                 exported_task: job.task(),
                 retry_time_ms,
                 replace,
+                saved_since_backup,
             };
             self.lacks_places |= job.group().is_some() && places.is_empty();
             let key = match places.get(index) {
@@ -149,6 +163,23 @@ impl Output {
             tell(&format!(
                 "warning: an import cannot restore the wait, the signals or the handled failure of {} of them, and needs --flow-jobs",
                 self.with_signals
+            ));
+        }
+        if !self.saved_since.is_empty() {
+            let ids = Vec::from_iter(self.saved_since.iter().take(NAMED).map(u64::to_string));
+            tell(&format!(
+                "warning: {} of them saved steps after the backup, and would repeat those, so an import needs --flow-jobs. \
+                 Their lines have \"saved_since_backup\". Ids: {}{}",
+                self.saved_since.len(),
+                ids.join(", "),
+                if self.saved_since.len() > NAMED { ", …" } else { "" }
+            ));
+        }
+        if self.events > 0 {
+            tell(&format!(
+                "warning: an import cannot restore the topic of {} of them, and workers that choose a task by topic then stall. \
+                 For those workers, import with --events stop",
+                self.events
             ));
         }
         if self.lacks_places {

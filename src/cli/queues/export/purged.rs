@@ -57,6 +57,8 @@ pub(super) struct Purged {
     fates: HashMap<u64, (u64, bool)>,
     /// Those that died after the backup, and so lost their places in their groups.
     died: Ids,
+    /// Those that saved a checkpoint, started children or began to wait after the backup.
+    saved: Ids,
 }
 
 impl Purged {
@@ -94,7 +96,7 @@ impl Purged {
             }
         }
         // These come last, when it is known which jobs matter.
-        kinds.extend(["dead", "cancelled", "expired", "retried"]);
+        kinds.extend(["dead", "cancelled", "expired", "retried", "saved"]);
         let progress = Progress::counting("reading the job history", false);
         for kind in kinds {
             let mut next = Some(String::new());
@@ -128,6 +130,10 @@ impl Purged {
             self.count += 1;
             let (first, last) = self.span.unwrap_or((u64::MAX, 0));
             self.span = Some((first.min(event.time_ms), last.max(event.time_ms)));
+        } else if event.kind == "saved" {
+            if event.sequence > backup_sequence && self.has(event.id) {
+                self.saved.insert(event.id);
+            }
         } else if event.state.is_empty() && self.deleted.contains(&event.id) {
             self.left.insert(event.id);
         } else if event.sequence >= backup_sequence && !event.state.is_empty() && self.has(event.id)
@@ -176,6 +182,10 @@ impl Purged {
 
     pub(super) fn has(&self, id: u64) -> bool {
         self.purged.contains(id) || self.deleted.contains(&id) && !self.left.contains(id)
+    }
+
+    pub(super) fn has_saved(&self, id: u64) -> bool {
+        self.saved.contains(id)
     }
 
     /// What a person must know, if the backup has so many of these jobs.

@@ -57,9 +57,11 @@ pub(super) struct Entry {
     /// Whether a worker has had it.
     pub(super) has_begun: bool,
     pub(super) has_topic: bool,
+    /// Whether it is an event, and no edit has given it a task. The task that its publisher named had no effect.
+    pub(super) needs_topic: bool,
     /// Whether it is a child or a failure handler: another job has started it.
     pub(super) is_child: bool,
-    /// Whether it has a checkpoint, children, a wait or signals.
+    /// Whether it has a checkpoint, children, a wait or signals, or got those after its backup.
     has_state: bool,
     is_body_lost: bool,
     retry_time: Option<SystemTime>,
@@ -75,6 +77,7 @@ pub(super) enum Skip {
     NotFailed,
     BodyLost,
     InFlow,
+    Event,
 }
 
 impl Entry {
@@ -103,8 +106,11 @@ impl Entry {
         let attempts = fields.0.remove("attempts");
         let exported_task = fields.take("exported_task", text)?;
         if let Some(name) = fields.take("task", text)? {
-            task::apply(name, exported_task, &mut headers, body.as_deref().unwrap_or_default())?;
+            let body = body.as_deref().unwrap_or_default();
+            task::apply(name, exported_task.clone(), &mut headers, body)?;
         }
+        let has_topic = fields.take("topic", text)?.is_some();
+        let has_new_task = headers.get("task").is_some_and(|it| Some(it) != exported_task.as_ref());
         let source = fields.take("source", |json| {
             Ok(members(json)?.get("queue").and_then(|queue| text(queue).ok()))
         })?;
@@ -136,13 +142,15 @@ impl Entry {
             source: source.flatten(),
             origin,
             has_begun: attempts.is_some_and(|it| it != "0") || fields.0.contains_key("lease"),
-            has_topic: fields.take("topic", text)?.is_some(),
+            has_topic,
+            needs_topic: has_topic && !has_new_task,
             is_child: fields.take("child", flag)?.unwrap_or_default()
                 | fields.0.remove("parent").is_some()
                 | fields.0.remove("failure").is_some(),
             has_state: ["children", "checkpoint", "checkpoint_base64", "wait_for", "signals"]
                 .map(|name| fields.0.remove(name).is_some())
-                .contains(&true),
+                .contains(&true)
+                | fields.take("saved_since_backup", flag)?.unwrap_or_default(),
             is_body_lost: fields.take("body_lost", flag)?.unwrap_or_default(),
             retry_time: fields.take("retry_time_ms", milliseconds)?,
             expire_time,

@@ -11,7 +11,7 @@ use super::input::Input;
 use super::origins::Origins;
 use super::report::Report;
 use super::versions::{Versions, key_hash};
-use super::{FlowJobs, ImportArguments, Stop};
+use super::{Events, FlowJobs, ImportArguments, Stop};
 use crate::cli::output::progress::Progress;
 use crate::cli::output::utc::utc;
 use crate::cli::queues::json::since_1970;
@@ -178,6 +178,9 @@ impl<'a> Importer<'a> {
             if entry.is_in_flow() && self.arguments.flow_jobs.is_none() {
                 return Err(Stop::Flow(entry.line));
             }
+            if entry.needs_topic && self.arguments.events == Some(Events::Stop) {
+                return Err(Stop::Event(entry.line));
+            }
             // A request has 8 KiB beyond this, which is enough for the jobs' times and the checkpoint.
             bytes += entry.item.encoded_len();
             if bytes > MAX_BODY && !batch.is_empty() {
@@ -213,6 +216,9 @@ impl<'a> Importer<'a> {
             let item = match self.arguments.flow_jobs {
                 Some(FlowJobs::Skip) if entry.is_in_flow() => Err(Skip::InFlow),
                 Some(FlowJobs::Rerun) if entry.is_child => Err(Skip::InFlow),
+                _ if entry.needs_topic && self.arguments.events == Some(Events::Skip) => {
+                    Err(Skip::Event)
+                }
                 _ if entry.is_unwanted && self.arguments.failed => Err(Skip::NotFailed),
                 _ if taken.contains(&key_hash(&entry.item)) => Err(Skip::KeyTaken),
                 _ => entry.to_push(self.begun, now, self.arguments.dead),
@@ -235,6 +241,9 @@ impl<'a> Importer<'a> {
             self.report.without_flow += u64::from(entry.is_in_flow());
             self.report.without_retry_delay += u64::from(entry.loses_delay(now));
             self.report.without_topic += u64::from(entry.has_topic);
+            if entry.needs_topic && self.arguments.events.is_none() {
+                self.report.first_event.get_or_insert(entry.line);
+            }
         }
         Ok(())
     }

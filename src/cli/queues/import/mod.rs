@@ -67,6 +67,10 @@ pub(crate) struct ImportArguments {
     #[arg(long, value_name = "HOW")]
     flow_jobs: Option<FlowJobs>,
 
+    /// What to do with events whose line was given no task. An import cannot restore their topic [default: detach, with a warning]
+    #[arg(long, value_name = "HOW")]
+    events: Option<Events>,
+
     /// Import all of the input, even if an earlier import has sent its jobs
     #[arg(long)]
     restart: bool,
@@ -99,6 +103,17 @@ enum FlowJobs {
     Detach,
 }
 
+/// Scripts for 0.5.0 import events for workers that ignore topics, so the default cannot be to stop.
+#[derive(ValueEnum, Clone, Copy, PartialEq, Eq, Debug)]
+enum Events {
+    /// Stop before the first
+    Stop,
+    /// Skip them
+    Skip,
+    /// Import them as ordinary jobs
+    Detach,
+}
+
 /// Why an import ends before its input does.
 enum Stop {
     Line(BadLine),
@@ -107,6 +122,8 @@ enum Stop {
     Refused(String),
     /// The job in this line belongs to a flow.
     Flow(u64),
+    /// The job in this line is an event without a task.
+    Event(u64),
     Interrupted,
 }
 
@@ -195,6 +212,13 @@ impl ImportArguments {
                     "line {line}: {IN_FLOW}\n  next     add --flow-jobs skip, rerun or detach, and {again}"
                 ),
             ),
+            Stop::Event(line) => (
+                Exit::Refused,
+                json!({ "error": { "reason": "EVENT", "line": line, "message": EVENT } }),
+                format!(
+                    "line {line}: {EVENT}\n  next     {GIVE_TASK}. Or use --events skip, or --events detach if the workers ignore topics. Then {again}"
+                ),
+            ),
             Stop::Interrupted => (
                 Exit::Unknown,
                 json!({ "error": { "reason": "INTERRUPTED", "message": LAST_BATCH } }),
@@ -236,4 +260,6 @@ impl ImportArguments {
 }
 
 const IN_FLOW: &str = "this job has a parent, children, a checkpoint, a wait, signals or a failure to handle, which an import cannot restore";
+const EVENT: &str = "this job is an event, and an import cannot restore its topic";
+const GIVE_TASK: &str = "set \"task\" of each event to the name of its subscriber, and leave in \"body\" only the arguments that this task takes";
 const LAST_BATCH: &str = "one more batch may have been imported";
