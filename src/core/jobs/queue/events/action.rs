@@ -37,7 +37,10 @@ impl Action {
 
     /// Whether somebody may want its jobs back.
     pub(crate) fn is_loss(&self) -> bool {
-        matches!(self.kind, "purged" | "deleted") && self.count > 0 && !self.is_routine()
+        matches!(self.kind, "purged" | "deleted")
+            && self.count > 0
+            && !self.is_routine()
+            && self.detail != Self::EXPORTED
     }
 
     /// Once too many wait, keeps only the newest quarter, and what matters most before it.
