@@ -82,10 +82,10 @@ pub(super) async fn run(arguments: TimelineArguments) -> io::Result<Exit> {
         let [name, source] = [&loss.queue, &queue].map(|it| quoted_visibly(it));
         caller.hint(&match places.contains(&loss.queue) {
             true => format!(
-                "{name} holds the dead letters of {source}. If it lost any, get them back from a backup:\n  ftqueue export {name} --source {source} --backup FILE --purged > jobs.jsonl\n  ftqueue import {source} jobs.jsonl --dead"
+                "{name} holds the dead letters of {source}. If it lost any, get them back from a backup:\n  ftqueue export {name} --source {source} --backup FILE --purged > jobs.jsonl\n  ftqueue import {source} jobs.jsonl --dead --events stop"
             ),
             false => format!(
-                "to get the jobs of {name} back from a backup:\n  ftqueue export {name} --backup FILE --purged > jobs.jsonl\n  ftqueue import {name} jobs.jsonl"
+                "to get the jobs of {name} back from a backup:\n  ftqueue export {name} --backup FILE --purged > jobs.jsonl\n  ftqueue import {name} jobs.jsonl --events stop"
             ),
         });
         if list.more

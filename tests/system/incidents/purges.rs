@@ -262,8 +262,10 @@ async fn a_purge_of_dead_letters_is_shown_for_their_source_with_a_way_back() {
     assert_eq!(untimed(&out)[1..], ["letters  2 jobs purged by 127.0.0.1"]);
     assert_eq!(each(&json(&cluster, &words("timeline q")), "queue"), json!(["q"]));
 
-    let [export, import] =
-        ["export letters --source q --backup FILE --purged", "import q jobs.jsonl --dead"];
+    let [export, import] = [
+        "export letters --source q --backup FILE --purged",
+        "import q jobs.jsonl --dead --events stop",
+    ];
     assert!(err.contains(export) && err.contains(import), "{err}");
     std::fs::write(&file, said(&cluster, &export.replace("FILE", &backup)).0).unwrap();
     said(&cluster, &import.replace("jobs.jsonl", &file));
