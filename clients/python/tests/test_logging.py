@@ -60,6 +60,42 @@ def test_an_app_can_still_ask_for_silence(log_of, setup):
     assert "boom" not in log_of("fail", setup)
 
 
+FACTORY = """
+logging.basicConfig(level="INFO", format="%(part)s: %(message)s")
+def factory(*args, **kwargs):
+    record = logging.LogRecord(*args, **kwargs)
+    record.part = {}
+    return record
+logging.setLogRecordFactory(factory)
+"""
+BROKEN = {
+    "factory": FACTORY.format("1 / 0"),
+    "logger": "logging.basicConfig(level='INFO'); logging.getLogger('ftqueue').addFilter(lambda _: 1 / 0)",
+    "handler": "logging.basicConfig(level='INFO'); logging.root.handlers[0].addFilter(lambda _: 1 / 0)",
+}
+
+
+def test_a_record_factory_gets_the_name_and_level_of_the_supervisors_line(log_of):
+    lines = log_of("crash", FACTORY.format("record.name.upper() + str(record.levelno + 1)")).splitlines()
+    assert any(line.startswith("FTQUEUE41: ") and "killed by signal 9" in line for line in lines), lines
+
+
+def test_a_record_names_the_code_that_has_logged_it(log_of):
+    assert "outcome.py" in log_of("fail", "logging.basicConfig(format='%(filename)s')").splitlines()
+
+
+@pytest.mark.parametrize("broken", BROKEN)
+@pytest.mark.parametrize(
+    ("task", "processes", "why"), [("fail", "0", "boom"), ("fail", "1", "boom"), ("crash", "1", "killed by signal 9")]
+)
+def test_a_line_that_cannot_be_logged_goes_to_standard_error(log_of, client, broken, task, processes, why):
+    lines = log_of(task, BROKEN[broken], "--processes", processes).splitlines()
+    job = client.get_item("default", id=1)
+    assert (job.state, job.attempts) == ("dead", 1)
+    assert why in job.last_error
+    assert any(why in line and "logging raised ZeroDivisionError" in line for line in lines), lines
+
+
 def test_dict_config_does_not_silence_a_relay_command():
     program = """
         import collections, logging.config

@@ -2,6 +2,8 @@
 
 So in a worker's process, one thread writes the lines of the logger `ftqueue` to streams. Other handlers, and all
 filters, stay on the caller's thread: they can need its event loop or its database connection.
+
+The application's filters, handlers and record factory can also raise. The line then goes to standard error.
 """
 
 import atexit
@@ -17,8 +19,10 @@ import traceback
 from collections import deque
 from collections.abc import Callable
 from functools import partial
+from typing import Any
 
 log = logging.getLogger("ftqueue")
+FORMAT = "%(asctime)s %(levelname)s %(name)s: %(message)s"
 # In seconds: a log that is this far behind counts as blocked, and a process that exits waits this long for a line.
 _PATIENCE = 0.25
 _AT_EXIT = 5.0
@@ -92,8 +96,26 @@ def start() -> None:
     if not _own_writer():
         _writer = _Writer()
         # Unlike a handler of ours, this leaves the application's configuration as it is, and its later changes too.
-        vars(log)["callHandlers"] = _call_handlers
+        vars(log).update(callHandlers=_call_handlers, _log=_log)
         atexit.register(_at_exit)
+
+
+def _log(level: int, msg: object, args: Any, exc_info: Any = None, *, stacklevel: int = 1, **more: Any) -> None:
+    """Each method of the logger ends here, before its record is made."""
+    try:
+        type(log)._log(log, level, msg, args, exc_info, stacklevel=stacklevel + 1, **more)
+    except Exception as error:  # noqa: BLE001 - the caller may have a job to settle
+        # For `log.exception`, the exception that was being handled.
+        cause = exc_info[1] if isinstance(exc_info, tuple) else exc_info and error.__context__
+        trace = (type(cause), cause, cause.__traceback__) if cause else None
+        write_plainly(logging.LogRecord(log.name, level, "", 0, msg, args, trace), error)
+
+
+def write_plainly(record: logging.LogRecord, error: Exception) -> None:
+    """For a record that could not be logged because of `error`. It uses nothing that the application has set up."""
+    with contextlib.suppress(Exception):
+        plain = logging.Formatter(FORMAT + " (logging raised %(error)r)", defaults={"error": error})
+        add(partial(print, plain.format(record) + "\n", end="", file=sys.stderr, flush=True))
 
 
 def _call_handlers(record: logging.LogRecord) -> None:

@@ -14,7 +14,9 @@ import threading
 import time
 import traceback
 from collections.abc import Callable
+from typing import Any
 
+from .. import _log_queue
 from .._logger import enable_again
 from .._plain import family
 from .._tasks import helpers, offshoots, remains, sockets, stop_signals
@@ -198,7 +200,7 @@ class _Child:
                     job.cancelled = why == CANCELLED
                     stop.set_result(why)
                 case Log(record):
-                    loop.call_soon(self._log, logging.makeLogRecord(record))
+                    loop.call_soon(self._log, record)
                 case messages.Drain():
                     self._host.drain()
                 case Exit():
@@ -207,9 +209,16 @@ class _Child:
             # No lease is renewed any more. The sentinel does this too, unless it was killed with the supervisor.
             os.killpg(0, signal.SIGKILL)
 
-    def _log(self, record: logging.LogRecord) -> None:
-        if log.isEnabledFor(record.levelno):
-            log.handle(record)
+    def _log(self, fields: dict[str, Any]) -> None:
+        names = ("name", "levelno", "pathname", "lineno", "msg", "args", "exc_info", "funcName")
+        basics = [fields[name] for name in names]
+        try:
+            if log.isEnabledFor(fields["levelno"]):
+                record = log.makeRecord(*basics)
+                vars(record).update(fields)
+                log.handle(record)
+        except Exception as error:  # noqa: BLE001 - the supervisor waits for the answer
+            _log_queue.write_plainly(logging.LogRecord(*basics), error)
         self._channel.send(Logged())
 
     async def _run(self, job: Job, stop: asyncio.Future[str], deadline: float, place: int | None) -> None:

@@ -12,7 +12,7 @@ from .children import Children
 from .messages import Log
 from .process import TROUBLE, Process
 
-FORMAT = "%(asctime)s %(levelname)s %(name)s: %(message)s"
+FORMAT = _log_queue.FORMAT
 # A record waits for a child for so many seconds at most, and so many records wait. Others go to standard error.
 _WAIT = 15.0
 _WAITING = 1000
