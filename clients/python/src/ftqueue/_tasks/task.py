@@ -35,7 +35,7 @@ from .._plain.steps import Steps, run, run_async
 from ..client import AsyncClient, Client
 from ..errors import Error, Full, NotFound
 from ..values import Failure, Filter, Item, ItemOptions, NewItem, Scoped, Seconds, key_within
-from . import limits, parts
+from . import limits, parts, templates
 from .arguments import HEADER, Codec, ReturnCodec, note_defaults, passed_on
 from .declared import Declared
 from .hooks import Hook, Send, around_send, has_hooks
@@ -60,6 +60,10 @@ class TaskOptions(ItemOptions, total=False):
     Here `key` and `group` are templates of `str.format` for the arguments, such as `"invoice-{number}"`. One of
     more than 100 bytes is shortened with a hash. In an app with `defaults`, `key_scope` is the task's name. Otherwise
     all tasks of a queue share its keys, unless those are `Scoped`.
+
+    A send warns of a value whose text does not identify it: a set, a dict, a time outside UTC, an object whose `repr`
+    hides a field or shows an address, or None. With `defaults` it raises `TypeError`, but for None only if that is the
+    whole key and not the default. `{name!s}` or a format, as in `{at:%F}`, accepts the text as it is.
     """
 
     name: str
@@ -513,12 +517,24 @@ class Task(Generic[P]):
         return note_defaults(item, arguments) if typed and notes_defaults else item
 
     def _filled_templates(self, arguments: dict[str, Any]) -> dict[str, Any]:
-        filled = {
-            option: text.format_map(self._binder.defaults | arguments) for option, text in self._templates.items()
-        }
+        values = self._binder.defaults | arguments
+        filled = {option: text.format_map(values) for option, text in self._templates.items()}
+        for option, text in self._templates.items():
+            for flaw in () if option in self._options else templates.flaws(text, values):
+                self._tell_flaw(option, *flaw)
         if isinstance(self._templates.get("key"), Scoped):
             filled["key"] = Scoped(filled["key"])
         return filled
+
+    def _tell_flaw(self, option: str, field: str, value: object, why: str) -> None:
+        cure = f"Use an id, as in {{order.id}}, or using({option}=...). If this text is meant, write {{{field}!s}}"
+        is_whole_key = option == "key" and self._templates[option] == f"{{{field}}}"
+        can_be_meant = value is None and (not is_whole_key or self._binder.defaults.get(field, ...) is None)
+        if self._app._declared.has_new_defaults and not can_be_meant:
+            raise TypeError(f"cannot send {self.name}: its {option} has {{{field}}}, which {why}. {cure}")
+        self._warn(
+            f"the {option} of the task %s has {{{field.replace('%', '%%')}}}, which %s. %s", self.name, why, cure
+        )
 
     def _check_delay(self, item: NewItem) -> None:
         of_queue = self._app._declared.settings.get(self.queue, {}).get("max_age")
