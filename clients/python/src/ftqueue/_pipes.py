@@ -4,6 +4,7 @@ import io
 import logging
 import os
 import sys
+import threading
 from typing import Any
 
 log = logging.getLogger("ftqueue")
@@ -18,6 +19,9 @@ def outlive_readers() -> None:
 
 
 def _discard_once_broken(file: io.FileIO) -> None:
+    # Several threads can find the pipe broken at once.
+    first = threading.Lock()
+
     def write(data: Any) -> int:
         try:
             return io.FileIO.write(file, data)
@@ -25,7 +29,8 @@ def _discard_once_broken(file: io.FileIO) -> None:
             # This also serves C code, and later subprocesses.
             with open(os.devnull, "wb") as nowhere:
                 os.dup2(nowhere.fileno(), file.fileno())
-            log.warning("%s has no reader any more, so process %d discards that output", file.name, os.getpid())
+            if first.acquire(blocking=False):
+                log.warning("%s has no reader any more, so process %d discards that output", file.name, os.getpid())
             return len(data)
 
     # Handlers and libraries hold the stream already, so a new `sys.stdout` would miss them.
