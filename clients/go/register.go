@@ -14,7 +14,7 @@ import (
 // A register is the queue in which the workers of an app note their releases, as in all libraries. Each note is a delayed job with a key.
 //
 //   - release/…, whose id is its rank: release, and the queues that it claims
-//   - worker/…, whose push time is its last sign of life: release
+//   - worker/…, whose push time is its last sign of life: release, and the queues that it serves
 //   - stored/…, for each queue that a release has stored: queue, release, schedules and patterns
 //   - setting/…, for each declared setting: queue, setting, and the value that it had before
 //   - tasks/…, for each queue: a [taskNote], which read skips

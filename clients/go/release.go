@@ -116,7 +116,7 @@ func (r *release) round() error {
 			return err
 		}
 	}
-	err := r.write(r.ctx, note{Release: r.id, Queues: r.claimed}.item("release/"+r.id, false), note{Release: r.id}.item(r.ownKey, true))
+	err := r.write(r.ctx, note{Release: r.id, Queues: r.claimed}.item("release/"+r.id, false), note{Release: r.id, Queues: r.served()}.item(r.ownKey, true))
 	if err != nil {
 		return err
 	}
@@ -150,15 +150,11 @@ func (r *release) apply(ctx context.Context, notes map[string][]note) error {
 	if err := r.remove(ctx, silent); err != nil {
 		return err
 	}
-	claims, newest, stored, needed := map[string][]string{}, map[string]string{}, map[string][]note{}, maps.Clone(running)
+	claims, stored, needed := map[string][]string{}, map[string][]note{}, maps.Clone(running)
 	for _, n := range notes["release"] {
 		claims[n.Release] = n.Queues
-		for _, queue := range n.Queues {
-			if running[n.Release] {
-				newest[queue] = n.Release
-			}
-		}
 	}
+	newest := r.newest(notes, claims, running, silent)
 	// Another release that has taken a queue over can have the task.
 	maps.DeleteFunc(r.orphans, func(o orphan, _ time.Time) bool { return newest[o.queue] != "" && newest[o.queue] != r.id })
 	r.cancelOrphans(ctx, r.orphans)
@@ -181,7 +177,7 @@ func (r *release) apply(ctx context.Context, notes map[string][]note) error {
 		if isDue {
 			r.pending[queue], due = true, append(due, queue)
 		} else if r.pending[queue] {
-			r.config.Logger.Info("the queue keeps the settings and schedules of a newer release that runs", "queue", queue)
+			r.config.Logger.Info("the queue keeps the settings and schedules of a newer release", "queue", queue)
 			delete(r.pending, queue)
 		}
 	}
@@ -196,6 +192,35 @@ func (r *release) apply(ctx context.Context, notes map[string][]note) error {
 	r.undone = where(r.undone, func(n note) bool { return r.seen[n.id] })
 	unneeded := where(notes["release"], func(n note) bool { return !needed[n.Release] })
 	return r.remove(ctx, unneeded[:max(len(unneeded)-rememberedReleases, 0)])
+}
+
+// newest returns the release whose declarations each queue must have. Where workers are split by queue, a newer release may only be
+// restarting. It counts as rolled back once the queues of this code's tasks have workers again. Until then it keeps all queues that have none.
+func (r *release) newest(notes map[string][]note, claims map[string][]string, running map[string]bool, silent []note) map[string]string {
+	served, idle := r.served(), map[string]bool{}
+	for _, n := range notes["worker"] {
+		if len(n.Queues) == 0 {
+			// The worker note of an older library names no queues.
+			n.Queues = claims[n.Release]
+		}
+		if !slices.ContainsFunc(silent, func(gone note) bool { return gone.id == n.id }) {
+			served = append(served, n.Queues...)
+		}
+	}
+	for _, h := range r.handlers {
+		idle[h.defaults.Queue] = !slices.Contains(served, h.defaults.Queue)
+	}
+	newest, isNewer := map[string]string{}, false
+	for _, n := range notes["release"] {
+		isAway := isNewer && slices.ContainsFunc(notes["stored"], func(s note) bool { return s.Release == n.Release && idle[s.Queue] })
+		for _, queue := range n.Queues {
+			if running[n.Release] || (isAway && !slices.Contains(served, queue)) {
+				newest[queue] = n.Release
+			}
+		}
+		isNewer = isNewer || n.Release == r.id
+	}
+	return newest
 }
 
 // isKin is false for a release in another language, or with no queue of this one. That may be another program with the same name.

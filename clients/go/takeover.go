@@ -33,6 +33,16 @@ func (r *release) takeOver(ctx context.Context, due []string, notes map[string][
 		}
 		r.warnOfTwins(r.noteOf(queue), staying)
 	}
+	// Another release can keep a subscription out of its queue.
+	isKeptOut := func(pattern string) bool {
+		return slices.ContainsFunc(r.claimed, func(queue string) bool {
+			if slices.Contains(due, queue) || !slices.Contains(r.patterns(queue), pattern) {
+				return false
+			}
+			stored := of("stored", queue)
+			return len(stored) == 0 || !slices.Contains(stored[len(stored)-1].Patterns, pattern)
+		})
+	}
 	for _, queue := range slices.Backward(due) {
 		others, successors := where(of("stored", queue), r.isOfOther), slices.Concat(r.patterns(queue), gained)
 		// A running release can still publish to a topic in whose place the queue gains another.
@@ -40,7 +50,7 @@ func (r *release) takeOver(ctx context.Context, due []string, notes map[string][
 			return running[n.Release] && slices.ContainsFunc(r.patterns(queue), func(pattern string) bool { return !slices.Contains(n.Patterns, pattern) })
 		})...)
 		stays := func(pattern string) bool {
-			return r.isRefused(pattern) || (slices.Contains(before, pattern) && !matchesAny(successors, pattern))
+			return r.isRefused(pattern) || isKeptOut(pattern) || (slices.Contains(before, pattern) && !matchesAny(successors, pattern))
 		}
 		undone, err := r.clear(ctx, queue, others, of("setting", queue), running, stays)
 		if err == nil {

@@ -61,7 +61,7 @@ class Worker:
 
     def __init__(self, app, queues=None):
         self._session, self.missing = app.client._session, missing.Missing(app.client._session)
-        self.part = release.Release(self._session, app._declared, queues or app._queues(), self.missing)
+        self.part = release.Release(self._session, app._declared, queues or app._queues(), self.missing, app._queues())
         run(self.part.begin())
 
     def round(self):

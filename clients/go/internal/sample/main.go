@@ -23,7 +23,7 @@ func main() {
 	concurrency, _ := strconv.Atoi(os.Getenv("CONCURRENCY"))
 	worker = ftqueue.NewWorker(client, ftqueue.WorkerConfig{
 		Concurrency: concurrency, TimeLimit: seconds(os.Getenv("TIME_LIMIT")), MaxBackoff: seconds(os.Getenv("MAX_BACKOFF")),
-		ShutdownTimeout: seconds(os.Getenv("SHUTDOWN_TIMEOUT")), Health: os.Getenv("HEALTH"),
+		ShutdownTimeout: seconds(os.Getenv("SHUTDOWN_TIMEOUT")), Health: os.Getenv("HEALTH"), Queues: strings.Fields(os.Getenv("ONLY_QUEUE")),
 	})
 	plain("sleep", func(ctx context.Context, _ *ftqueue.Job, duration time.Duration) error { return sleep(ctx, duration) })
 	plain("hold", hold)

@@ -2,7 +2,7 @@
 //
 // | key         | one for each                                     | fields                                              |
 // | `release/…` | release; its id is its rank                      | `release`; `queues`, which it claims                |
-// | `worker/…`  | running worker; its push is its last sign of life | `release`                                           |
+// | `worker/…`  | running worker; its push is its last sign of life | `release`; `queues`, which it serves                |
 // | `stored/…`  | release that has stored a queue                  | `queue`, `release`, `schedules` by name, `patterns` |
 // | `setting/…` | declared setting                                 | `queue`, `setting`; `value`, which it had before    |
 // | `tasks/…`   | queue; `read` leaves these to renames.ts         | `tasks`; `gone`, with a time for each name          |

@@ -51,7 +51,7 @@ export class Release {
 
   constructor(
     private readonly app: Registry,
-    worksOn: readonly string[],
+    private readonly worksOn: readonly string[],
     private readonly missing: Missing,
   ) {
     this.#register = new Register(app);
@@ -120,16 +120,16 @@ export class Release {
     }
     await register.write([
       newNote("release", release, { release, queues: this.#claims }),
-      newNote("worker", this.#worker, { release }, true),
+      newNote("worker", this.#worker, { release, queues: this.worksOn }, true),
     ]);
     return register.read();
   }
 
   async #apply(notes: Notes): Promise<void> {
-    const running = await this.#running(notes.worker);
+    const workers = await this.#living(notes.worker);
+    const running = new Set([this.#id, ...workers.map(({ release }) => release)]);
     const claims = new Map(notes.release.map(({ release, queues }) => [release, queues]));
-    // Later releases overwrite earlier ones.
-    const newest = new Map([...claims].flatMap(([it, queues]) => (running.has(it) ? queues.map((queue) => [queue, it]) : [])));
+    const newest = this.#newest(claims, running, workers, notes.stored);
     this.#orphans.forget((queue) => (newest.get(queue) ?? this.#id) !== this.#id);
     await this.#orphans.cancel();
     const byQueue = Map.groupBy(notes.stored, ({ queue }) => queue);
@@ -146,7 +146,7 @@ export class Release {
         this.#pending.add(queue);
         due.push(queue);
       } else if (this.#pending.delete(queue)) {
-        this.app.logger.info(oneLine(`${queue} keeps the settings and schedules of a newer release that runs`));
+        this.app.logger.info(oneLine(`${queue} keeps the settings and schedules of a newer release`));
       }
     }
     await this.#takeOver(due, notes, running);
@@ -156,14 +156,34 @@ export class Release {
     await this.#register.remove(notes.release.filter(({ release }) => !needed.has(release)).slice(0, -REMEMBERED));
   }
 
-  async #running(workers: Note[]): Promise<Set<string>> {
+  /**
+   * The release whose declarations each queue must have. Where workers are split by queue, a newer release may only be restarting.
+   * It counts as rolled back once the queues of this code's tasks have workers again. Until then it keeps all queues that have none.
+   */
+  #newest(claims: Map<string, string[]>, running: Set<string>, workers: Note[], stored: Note[]): Map<string, string> {
+    // The worker note of an older library names no queues.
+    const theirs = workers.flatMap(({ queues, release }) => (queues.length ? queues : (claims.get(release) ?? [])));
+    const served = new Set([...this.worksOn, ...theirs]);
+    const idle = new Set(this.app.handled().flatMap(({ queue }) => (served.has(queue) ? [] : queue)));
+    const newest = new Map<string, string>();
+    let isNewer = false;
+    // Later releases overwrite earlier ones.
+    for (const [release, queues] of claims) {
+      const isAway = isNewer && stored.some((it) => it.release === release && idle.has(it.queue));
+      for (const queue of queues) if (running.has(release) || (isAway && !served.has(queue))) newest.set(queue, release);
+      isNewer ||= release === this.#id;
+    }
+    return newest;
+  }
+
+  async #living(workers: Note[]): Promise<Note[]> {
     const now = Math.max(0, ...workers.map(({ time }) => time));
     // Counted from this worker's last round, so that an outage of the cluster makes no worker look silent.
     const since = this.#last || now;
     this.#last = now;
     const isSilent = ({ time }: Note) => time < since - SILENCE;
     await this.#register.remove(workers.filter(isSilent));
-    return new Set([this.#id, ...workers.filter((note) => !isSilent(note)).map(({ release }) => release)]);
+    return workers.filter((note) => !isSilent(note));
   }
 
   /**
@@ -180,6 +200,11 @@ export class Release {
     const gained = due.flatMap((queue) =>
       this.#namesIn(queue).patterns.filter((it) => !patternsIn(othersOf(queue)).includes(it)),
     );
+    // The subscriptions that another release keeps out of their queues.
+    const last = new Map(notes.stored.map(({ queue, patterns }) => [queue, patterns]));
+    const keptOut = this.#claims.flatMap((queue) =>
+      due.includes(queue) ? [] : this.#namesIn(queue).patterns.filter((it) => !last.get(queue)?.includes(it)),
+    );
     for (const queue of order) if (this.#claims.includes(queue)) await this.#store(queue, notes.setting, staying);
     for (const queue of order.reverse()) {
       const own = this.#namesIn(queue).patterns;
@@ -188,7 +213,7 @@ export class Release {
       const before = othersOf(queue).filter((note) => running.has(note.release) && own.some((it) => !note.patterns.includes(it)));
       const renamed = patternsIn(before).filter((lost) => !successors.some((it) => matches(it, lost)));
       // A subscription stays while its successor is refused, or its old name is in use. A later round needs its note.
-      const spared = [...this.missing.patterns, ...renamed];
+      const spared = [...this.missing.patterns, ...keptOut, ...renamed];
       const undone = await this.#undo(queue, othersOf(queue), notes.setting, running, spared);
       for (const { id } of undone) this.#undone.add(id);
       const over = undone.filter(({ patterns }) => !patterns.some((it) => spared.includes(it)));

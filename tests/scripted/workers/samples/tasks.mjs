@@ -112,5 +112,6 @@ await app.run({
   concurrency: Number(process.env.CONCURRENCY),
   maxBackoff: setting("MAX_BACKOFF"),
   shutdownTimeout: setting("SHUTDOWN_TIMEOUT"),
+  queues: process.env.ONLY_QUEUE?.split(" "),
   health: process.env.HEALTH,
 });

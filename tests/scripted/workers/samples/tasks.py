@@ -219,4 +219,5 @@ if "CRON_QUEUE" in os.environ:
 
 if __name__ == "__main__":
     logging.basicConfig(level=logging.INFO)
-    app.run(**setting("CONCURRENCY"), **setting("MAX_BACKOFF"), health=os.environ.get("HEALTH"))
+    queues = os.environ.get("ONLY_QUEUE", "").split() or None
+    app.run(**setting("CONCURRENCY"), **setting("MAX_BACKOFF"), queues=queues, health=os.environ.get("HEALTH"))

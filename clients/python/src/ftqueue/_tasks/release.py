@@ -8,6 +8,7 @@ in a race is corrected by the next round.
 import asyncio
 import contextlib
 import functools
+import itertools
 import logging
 import random
 from collections.abc import Iterable
@@ -42,15 +43,18 @@ _Notes = dict[str, list[Note]]
 
 
 class Release:
-    """One worker's part in this. `works_on` are its queues."""
+    """One worker's part in this. `works_on` are its queues. `of_tasks` are those in which its code can run a task."""
 
-    def __init__(self, session: Session, declared: Declared, works_on: Iterable[str], missing: Missing) -> None:
+    def __init__(
+        self, session: Session, declared: Declared, works_on: Iterable[str], missing: Missing, of_tasks: Iterable[str]
+    ) -> None:
         self._session = session
         self._missing = missing
         self._declared = declared
         self._register = Register(session, declared.app)
         self._orphans = Orphans(session, declared.tasks)
-        self._claims = sorted({*works_on, *declared.queue_names()})
+        self._works_on, self._of_tasks = list(works_on), set(of_tasks)
+        self._claims = sorted({*self._works_on, *declared.queue_names()})
         self._id = _LANGUAGE + declared.digest(self._claims)
         self._worker = ""
         # The cluster's time at the last round.
@@ -119,15 +123,15 @@ class Release:
             names = [f"{self._id}/{number}" for number in range(_WORKER_NOTES)]
             self._worker = random.choice([name for name in names if key_of("worker", name) not in taken] or names)
         release = new_note("release", self._id, {"release": self._id, "queues": self._claims})
-        worker = new_note("worker", self._worker, {"release": self._id}, replace=True)
+        worker = new_note("worker", self._worker, {"release": self._id, "queues": self._works_on}, replace=True)
         yield from self._register.write([release, worker])
         return (yield from self._register.read())
 
     def _apply(self, notes: _Notes) -> Steps[None]:
-        running = yield from self._running(notes["worker"])
+        workers = yield from self._living(notes["worker"])
+        running = {self._id, *(note.fields["release"] for note in workers)}
         claims = {note.fields["release"]: note.fields["queues"] for note in notes["release"]}
-        # Later releases overwrite earlier ones.
-        newest = {queue: release for release in claims if release in running for queue in claims[release]}
+        newest = self._newest(claims, running, workers, notes["stored"])
         self._orphans.forget({queue for queue, release in newest.items() if release != self._id})
         yield from self._orphans.cancel()
         stored: dict[str, list[Note]] = {queue: [] for queue in self._claims}
@@ -147,7 +151,7 @@ class Release:
                 self._pending.add(queue)
                 due.append(queue)
             elif queue in self._pending:
-                log.info("queue %r keeps the settings and schedules of a newer release that runs", queue)
+                log.info("queue %r keeps the settings and schedules of a newer release", queue)
                 self._pending.discard(queue)
         yield from self._take_over(due, stored, notes["setting"], running)
 
@@ -157,17 +161,40 @@ class Release:
         unneeded = [note for note in notes["release"] if note.fields["release"] not in needed]
         yield from self._register.remove(unneeded[:-_REMEMBERED])
 
+    def _newest(
+        self, claims: dict[str, list[str]], running: set[str], workers: list[Note], stored: list[Note]
+    ) -> dict[str, str]:
+        """The release whose declarations each queue must have.
+
+        Where workers are split by queue, a newer release may only be restarting. It counts as rolled back once the
+        queues of this code's tasks have workers again. Until then it keeps all queues that have none.
+        """
+        # The worker note of an older library names no queues.
+        served = set(self._works_on).union(
+            *(note.fields.get("queues") or claims.get(note.fields["release"], ()) for note in workers)
+        )
+        idle = self._of_tasks - served
+        newer = set(itertools.dropwhile(lambda release: release != self._id, claims))
+        away = newer & {note.fields["release"] for note in stored if note.fields["queue"] in idle}
+        # Later releases overwrite earlier ones.
+        return {
+            queue: release
+            for release in claims
+            for queue in claims[release]
+            if release in running or (release in away and queue not in served)
+        }
+
     def _is_kin(self, release: str, claims: Iterable[str]) -> bool:
         """A release in another language, or with no queue of this one, may be another program with the same name."""
         return ("-" not in release or release.startswith(_LANGUAGE)) and not set(self._claims).isdisjoint(claims)
 
-    def _running(self, workers: list[Note]) -> Steps[set[str]]:
+    def _living(self, workers: list[Note]) -> Steps[list[Note]]:
         now = max((note.time for note in workers), default=None)
         # Counted from this worker's last round, so that an outage of the cluster makes no worker look silent.
         since, self._last = self._last or now, now
         silent = [note for note in workers if since and note.time < since - SILENCE]
         yield from self._register.remove(silent)
-        return {self._id, *(note.fields["release"] for note in workers if note not in silent)}
+        return [note for note in workers if note not in silent]
 
     def _take_over(self, due: list[str], stored: _Notes, earlier: list[Note], running: set[str]) -> Steps[None]:
         """Makes the queues as this release declares them, which can be not at all.
@@ -189,12 +216,15 @@ class Release:
         gained = [it for queue in due for it in self._declared.patterns(queue) if it not in before(queue, "patterns")]
         due = sorted(due, key=changes)
         staying = [note for queue in stored.keys() - {*due, *self._claims} for note in stored[queue]]
+        # The subscriptions that another release keeps out of their queues.
+        in_force = {queue: _patterns(stored[queue][-1:]) for queue in {*self._claims} - {*due}}
+        kept_out = {it for queue in in_force for it in self._declared.patterns(queue) if it not in in_force[queue]}
         for queue in due:
             if queue in self._claims:
                 yield from self._store(queue, earlier, staying)
         for queue in reversed(due):
             successors = [*self._declared.patterns(queue), *gained]
-            spared = self._missing.patterns() | self._renamed(queue, stored[queue], running, successors)
+            spared = self._missing.patterns() | kept_out | self._renamed(queue, stored[queue], running, successors)
             undone = yield from self._undo(queue, stored[queue], earlier, running, spared)
             self._undone.update(note.id for note in undone)
             # A subscription stays while its successor is refused, or its old name is in use. A later round needs its note.

@@ -133,7 +133,8 @@ class Worker:
         # Only a name tells an earlier release from another app, whose schedules must stay.
         has_releases = self._declared and declared.app
         self._missing = Missing(self._client._session)
-        self._release = Release(self._client._session, declared, self._queues, self._missing) if has_releases else None
+        session, of_tasks = self._client._session, {task.queue for task in self._tasks.values()}.intersection(queues)
+        self._release = Release(session, declared, self._queues, self._missing, of_tasks) if has_releases else None
 
     def _in_this_process(self, tasks: Mapping[str, Task[Any]], concurrency: int) -> tuple[Host, Keeper]:
         keeper = LeaseKeeper(self._client, self._lost, on_cancelled=self._cancelled)
