@@ -37,6 +37,8 @@ func TestTheGroupOfATaskWithTopicsWarns(t *testing.T) {
 	s.task("preview", square, ftqueue.Topics("page.saved"), ftqueue.Group("pages"))
 	s.equal(strings.Count(s.log.String(), "give them to Publish"), 1)
 	s.has(s.log.String(), "task=preview")
+	s.task("index", square, ftqueue.Topics("page.made"), ftqueue.Key("page"))
+	s.has(s.log.String(), "task=index")
 }
 
 func TestEachRefusalAtASendOrADefinitionHasItsCure(t *testing.T) {

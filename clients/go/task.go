@@ -173,8 +173,8 @@ func (w *Worker) register(h *handler) {
 			panic(fmt.Sprintf("ftqueue: the tasks %q and %q handle the same events, but a queue gets each once: give one of them another Queue", name, h.defaults.Task))
 		}
 	}
-	if len(h.topics) > 0 && (h.defaults.Group != "" || h.defaults.Replace) {
-		w.config.Logger.Warn("a task's Group and Replace do not hold for events: give them to Publish", "task", h.defaults.Task)
+	if len(h.topics) > 0 && (h.defaults.Key != "" || h.defaults.Group != "" || h.defaults.Replace) {
+		w.config.Logger.Warn("a task's Key, Group and Replace do not hold for events: give them to Publish", "task", h.defaults.Task)
 	}
 	w.handlers[h.defaults.Task] = h
 }

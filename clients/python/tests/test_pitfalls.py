@@ -503,6 +503,8 @@ def test_the_group_of_a_task_with_topics(app, caplog):
     app.task(lambda job, page: None, name="preview", topics="page.saved", group="{page}")
     [warning] = [message for message in caplog.messages if "give them to publish" in message]
     assert "task preview" in warning
+    app.task(lambda job, page: None, name="index", topics="page.made", key="{page}")
+    assert "the key, group and replace of the task index" in caplog.text
 
 
 def test_two_schedules_with_one_key_and_other_arguments(app, caplog):

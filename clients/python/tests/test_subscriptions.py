@@ -48,3 +48,13 @@ def test_check_shows_the_subscription_that_a_moved_subscriber_has_left_behind(cl
     assert line.startswith("drift: queue 'old': subscription 'paid'") and "ftqueue unsubscribe old paid" in line
     client.unsubscribe("old", "paid")
     assert lines(app) == []
+
+
+def test_check_shows_a_topic_that_the_next_worker_unsubscribes(client):
+    subscriber("a").run(until_empty=True)
+    app = ftqueue.App(name="a")
+    app.task(lambda job: None, name="other")
+    [line] = lines(app)
+    assert line.startswith("drift: queue 'default': subscription 'paid'") and "unsubscribe" in line
+    app.run(until_empty=True)
+    assert lines(app) == []

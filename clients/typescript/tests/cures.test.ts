@@ -36,7 +36,10 @@ test("the group of a task with topics gets a warning", () => {
   const { app, log } = newApp({ name: "shop" });
   app.task("audit", () => {}, { topics: ["order.*"] });
   app.task("preview", () => {}, { topics: ["page.saved"], group: "pages" });
-  assert.deepEqual(log, ["the group and replace of the task 'preview' do not hold for events: give them to publish"]);
+  app.task("index", () => {}, { topics: ["page.made"], key: "page" });
+  const warning = (name: string) =>
+    `the key, group and replace of the task '${name}' do not hold for events: give them to publish`;
+  assert.deepEqual(log, ["preview", "index"].map(warning));
 });
 
 test("a generator is no handler, because its body would never run", () => {

@@ -102,9 +102,9 @@ export class Task<A extends object, R = void> {
     // Its body would never run, and its jobs would count as done.
     if ([handler, onFailure].some((each) => /GeneratorFunction]$/.test(Object.prototype.toString.call(each))))
       throw new TypeError(`a handler of the task '${this.name}' cannot be a generator`);
-    if (this.options.topics?.length && (this.options.group || this.options.replace))
+    if (this.options.topics?.length && (this.options.key || this.options.group || this.options.replace))
       this.#app.logger.warn(
-        oneLine(`the group and replace of the task '${this.name}' do not hold for events: give them to publish`),
+        oneLine(`the key, group and replace of the task '${this.name}' do not hold for events: give them to publish`),
       );
     if (onFailure) {
       if (this.options.topics?.length)

@@ -153,9 +153,9 @@ class App:
             handler = None if on_failure is None else self._handler(task, on_failure)
             if (cron := options.get("cron")) is not None:
                 task.schedule(cron, time_zone=options.get("time_zone", ""))
-            if task.topics and (options.get("group") or options.get("replace")):
+            if task.topics and (options.get("key") or options.get("group") or options.get("replace")):
                 log.warning(
-                    "the group and replace of the task %s do not hold for events: give them to publish", task.name
+                    "the key, group and replace of the task %s do not hold for events: give them to publish", task.name
                 )
             self._declared.add_subscriptions(task.queue, task.topics, options.get("lossy", False))
             if not task._scope and "key_scope" not in options:

@@ -1,5 +1,6 @@
 """`--declare --check`: how the cluster differs from what an app declares. It only reads."""
 
+import contextlib
 import math
 import shlex
 from collections.abc import Iterator, Mapping
@@ -8,12 +9,13 @@ from typing import Any, NamedTuple
 from .._plain import convert, queues, topics
 from .._plain.session import Session
 from .._plain.steps import Steps
-from ..errors import NotFound
+from ..errors import Denied, NotFound
 from ..values import NewItem, Queue, QueueSettings, Schedule
 from . import neighbours, results
 from .cron import check_cron
 from .declared import Declared, names_of
 from .host import TaskFacts
+from .register import Note, Register
 from .renames import Renames
 from .rules import rules_of
 from .schedules import MARK, NewSchedule
@@ -35,6 +37,9 @@ def differences(
     session: Session, declared: Declared, tasks: Mapping[str, TaskFacts], all_queues: list[str], served: list[str]
 ) -> Steps[list[Difference]]:
     found: list[Difference] = []
+    noted: list[Note] = []
+    with contextlib.suppress(Denied, NotFound):
+        noted = (yield from Register(session, declared.app).read())["stored"] if declared.app else []
     for name in all_queues:
         if not (queue := (yield from _queue(session, name))):
             found += [Difference(name, "it does not exist")] if name in declared.queue_names() else []
@@ -43,7 +48,8 @@ def differences(
         if (target := declared.implied_dead_queue(name)) and not (yield from _queue(session, target)):
             found.append(Difference(name, f"its dead-letter queue {target!r} does not exist"))
         found += yield from _of_schedules(session, name, declared)
-        found += yield from _of_subscriptions(session, name, declared.subscriptions(name))
+        earlier = {it for note in noted if note.fields["queue"] == name for it in note.fields.get("patterns", ())}
+        found += yield from _of_subscriptions(session, name, declared.subscriptions(name), earlier)
     found += [Difference(*each) for each in (yield from Renames(session, declared, tasks, served).find())]
     found += [Difference(*each) for each in (yield from neighbours.shared(session, declared, served))]
     for name, pattern, is_idle in (yield from neighbours.left_behind(session, declared, all_queues)):
@@ -106,11 +112,16 @@ def _changes(stored: Schedule, wanted: NewSchedule, item: NewItem) -> list[str]:
     return texts + ([f"its job differs in {', '.join(fields)}"] if fields else [])
 
 
-def _of_subscriptions(session: Session, queue: str, wanted: dict[str, bool]) -> Steps[list[Difference]]:
+def _of_subscriptions(
+    session: Session, queue: str, wanted: dict[str, bool], earlier: set[str]
+) -> Steps[list[Difference]]:
+    """`earlier` are the patterns that the app's workers have stored."""
     stored = {each.pattern: each.lossy for each in (yield from topics.list_subscriptions(session, queue))}
     found = []
     for pattern in {**wanted, **stored}:
-        if pattern not in wanted:
+        if pattern not in wanted and pattern in earlier:
+            found.append(Difference(queue, f"subscription {pattern!r}: a worker of this code will unsubscribe it"))
+        elif pattern not in wanted:
             found.append(Difference(queue, f"subscription {pattern!r}: the code does not have it", is_drift=False))
         elif pattern not in stored:
             found.append(Difference(queue, f"subscription {pattern!r}: it is missing in the cluster"))
