@@ -55,6 +55,6 @@ def test_check_shows_a_topic_that_the_next_worker_unsubscribes(client):
     app = ftqueue.App(name="a")
     app.task(lambda job: None, name="other")
     [line] = lines(app)
-    assert line.startswith("drift: queue 'default': subscription 'paid'") and "unsubscribe" in line
+    assert line.startswith("note: queue 'default': subscription 'paid'") and "will unsubscribe" in line
     app.run(until_empty=True)
     assert lines(app) == []

@@ -120,7 +120,9 @@ def _of_subscriptions(
     found = []
     for pattern in {**wanted, **stored}:
         if pattern not in wanted and pattern in earlier:
-            found.append(Difference(queue, f"subscription {pattern!r}: a worker of this code will unsubscribe it"))
+            # `--declare` leaves it. So as drift, it would keep that worker's deploy from passing the check.
+            text = f"subscription {pattern!r}: a worker of this code will unsubscribe it"
+            found.append(Difference(queue, text, is_drift=False))
         elif pattern not in wanted:
             found.append(Difference(queue, f"subscription {pattern!r}: the code does not have it", is_drift=False))
         elif pattern not in stored:
