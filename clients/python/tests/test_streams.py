@@ -161,3 +161,36 @@ def test_a_slow_log_gets_all_its_lines_at_exit():
             log.warning("%d", number)
     """
     assert python(QUEUED + program).split() == [str(number) for number in range(40)]
+
+
+def test_the_warning_of_a_broken_pipe_waits_for_no_handler():
+    program = """
+        from ftqueue import _pipes
+        _pipes.outlive_readers()
+        kept = os.dup(1)
+        reader, writer = os.pipe()
+        os.close(reader)
+        os.dup2(writer, 1)
+        logging.root.addHandler(other := logging.Handler())
+        printer = threading.Thread(target=print, kwargs={"flush": True}, daemon=True)
+        # As if another thread were in that handler, and waited for the stream.
+        with other.lock:
+            printer.start()
+            printer.join(10)
+            os.write(kept, b"stuck" if printer.is_alive() else b"done")
+            os._exit(0)
+    """
+    assert python(QUEUED + program) == "done"
+
+
+def test_a_file_handler_for_a_full_pipe_holds_up_no_caller():
+    program = """
+        log.removeHandler(handler)
+        log.addHandler(logging.FileHandler(f"/dev/fd/{os.pipe()[1]}"))
+        caller = threading.Thread(target=log.warning, args=["x" * 1_000_000], daemon=True)
+        caller.start()
+        caller.join(10)
+        print(caller.is_alive(), flush=True)
+        os._exit(0)
+    """
+    assert python(QUEUED + program) == "False\n"

@@ -48,7 +48,7 @@ class _Writer:
         self.thread = threading.Thread(target=self._run, name="ftqueue-log", daemon=True)
         self.thread.start()
 
-    def add(self, write: Callable[[], object]) -> None:
+    def add(self, write: Callable[[], object], patience: float) -> None:
         """Waits for the write, unless the log is blocked. So a crash loses no line, and a job's own keep their places."""
         line = _Line(write)
         if len(self._lines) >= _BACKLOG:
@@ -57,7 +57,7 @@ class _Writer:
         self._lines.append(line)
         self._wakes.put(None)
         with contextlib.suppress(IndexError):
-            line.unwritten.acquire(timeout=max(self._lines[0].time + _PATIENCE - time.monotonic(), 0))
+            line.unwritten.acquire(timeout=max(self._lines[0].time + patience - time.monotonic(), 0))
 
     def flush(self, seconds: float) -> bool:
         # A stop can have ended `add` halfway.
@@ -126,8 +126,12 @@ def _call_handlers(record: logging.LogRecord) -> None:
             break
         logger = logger.parent
     for handler in handlers:
-        is_stream = isinstance(handler, logging.StreamHandler) and not isinstance(handler, logging.FileHandler)
-        if handler and is_stream and type(handler).handle is logging.Handler.handle:
+        is_file = isinstance(handler, logging.FileHandler) and not handler.baseFilename.startswith(("/dev/", "/proc/"))
+        if (
+            isinstance(handler, logging.StreamHandler)
+            and not is_file
+            and type(handler).handle is logging.Handler.handle
+        ):
             vars(handler).setdefault("handle", partial(_handle, handler))
     type(log).callHandlers(log, record)
 
@@ -146,9 +150,15 @@ def _handle(handler: logging.Handler, record: logging.LogRecord) -> object:
 
 def add(write: Callable[[], object]) -> None:
     if (writer := _own_writer()) and writer.thread.ident != threading.get_ident():
-        writer.add(write)
+        writer.add(write, _PATIENCE)
     else:
         write()
+
+
+def later(write: Callable[[], object]) -> None:
+    """For a caller that can hold a lock which `write` needs. A fork has no thread for it, and drops it."""
+    if writer := _own_writer():
+        writer.add(write, 0)
 
 
 def flush(seconds: float = 1.0) -> bool:

@@ -7,6 +7,8 @@ import sys
 import threading
 from typing import Any
 
+from . import _log_queue
+
 log = logging.getLogger("ftqueue")
 
 
@@ -30,7 +32,8 @@ def _discard_once_broken(file: io.FileIO) -> None:
             with open(os.devnull, "wb") as nowhere:
                 os.dup2(nowhere.fileno(), file.fileno())
             if first.acquire(blocking=False):
-                log.warning("%s has no reader any more, so process %d discards that output", file.name, os.getpid())
+                message = "%s has no reader any more, so process %d discards that output"
+                _log_queue.later(lambda: log.warning(message, file.name, os.getpid()))
             return len(data)
 
     # Handlers and libraries hold the stream already, so a new `sys.stdout` would miss them.
