@@ -150,11 +150,16 @@ func (r *release) apply(ctx context.Context, notes map[string][]note) error {
 	if err := r.remove(ctx, silent); err != nil {
 		return err
 	}
-	claims, stored, needed := map[string][]string{}, map[string][]note{}, maps.Clone(running)
+	claims, newest, stored, needed := map[string][]string{}, map[string]string{}, map[string][]note{}, maps.Clone(running)
 	for _, n := range notes["release"] {
 		claims[n.Release] = n.Queues
+		for _, queue := range n.Queues {
+			if running[n.Release] {
+				newest[queue] = n.Release
+			}
+		}
 	}
-	newest := r.newest(notes, claims, running, silent)
+	held := r.held(notes, claims, silent)
 	// Another release that has taken a queue over can have the task.
 	maps.DeleteFunc(r.orphans, func(o orphan, _ time.Time) bool { return newest[o.queue] != "" && newest[o.queue] != r.id })
 	r.cancelOrphans(ctx, r.orphans)
@@ -174,14 +179,19 @@ func (r *release) apply(ctx context.Context, notes map[string][]note) error {
 		if newest[queue] != r.id {
 			r.missing.forget(queue)
 		}
-		if isDue {
+		// A note that stays only for a held subscription must not repeat the takeover.
+		others := where(stored[queue], r.isOfOther)
+		isDone := len(others) > 0 && !slices.ContainsFunc(others, func(n note) bool {
+			return r.isNews(n) || !slices.ContainsFunc(n.Patterns, func(pattern string) bool { return slices.Contains(held[queue], pattern) })
+		})
+		if isDue && (r.pending[queue] || !isDone) {
 			r.pending[queue], due = true, append(due, queue)
 		} else if r.pending[queue] {
-			r.config.Logger.Info("the queue keeps the settings and schedules of a newer release", "queue", queue)
+			r.config.Logger.Info("the queue keeps the settings and schedules of a newer release that runs", "queue", queue)
 			delete(r.pending, queue)
 		}
 	}
-	if err := r.takeOver(ctx, due, notes, running); err != nil {
+	if err := r.takeOver(ctx, due, notes, running, held); err != nil {
 		return err
 	}
 
@@ -194,10 +204,10 @@ func (r *release) apply(ctx context.Context, notes map[string][]note) error {
 	return r.remove(ctx, unneeded[:max(len(unneeded)-rememberedReleases, 0)])
 }
 
-// newest returns the release whose declarations each queue must have. Where workers are split by queue, a newer release may only be
-// restarting. It counts as rolled back once the queues of this code's tasks have workers again. Until then it keeps all queues that have none.
-func (r *release) newest(notes map[string][]note, claims map[string][]string, running map[string]bool, silent []note) map[string]string {
-	served, idle := r.served(), map[string]bool{}
+// held returns, for each queue without workers, the subscriptions that newer releases have added to this code's. Where workers are
+// split by queue, such a release may only be restarting. So they stay until the queues of this code's tasks have workers again.
+func (r *release) held(notes map[string][]note, claims map[string][]string, silent []note) map[string][]string {
+	served, isShort := r.served(), false
 	for _, n := range notes["worker"] {
 		if len(n.Queues) == 0 {
 			// The worker note of an older library names no queues.
@@ -208,19 +218,21 @@ func (r *release) newest(notes map[string][]note, claims map[string][]string, ru
 		}
 	}
 	for _, h := range r.handlers {
-		idle[h.defaults.Queue] = !slices.Contains(served, h.defaults.Queue)
+		isShort = isShort || !slices.Contains(served, h.defaults.Queue)
 	}
-	newest, isNewer := map[string]string{}, false
-	for _, n := range notes["release"] {
-		isAway := isNewer && slices.ContainsFunc(notes["stored"], func(s note) bool { return s.Release == n.Release && idle[s.Queue] })
-		for _, queue := range n.Queues {
-			if running[n.Release] || (isAway && !slices.Contains(served, queue)) {
-				newest[queue] = n.Release
-			}
+	rank := func(id string) int {
+		return slices.IndexFunc(notes["release"], func(n note) bool { return n.Release == id })
+	}
+	isAdded := func(pattern string) bool {
+		return !slices.ContainsFunc(r.claimed, func(queue string) bool { return slices.Contains(r.patterns(queue), pattern) })
+	}
+	held := map[string][]string{}
+	for _, n := range notes["stored"] {
+		if isShort && !slices.Contains(served, n.Queue) && rank(n.Release) > rank(r.id) {
+			held[n.Queue] = append(held[n.Queue], where(n.Patterns, isAdded)...)
 		}
-		isNewer = isNewer || n.Release == r.id
 	}
-	return newest
+	return held
 }
 
 // isKin is false for a release in another language, or with no queue of this one. That may be another program with the same name.

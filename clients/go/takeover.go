@@ -10,7 +10,7 @@ import (
 )
 
 // takeOver makes the queues as this release declares them, which can be not at all.
-func (r *release) takeOver(ctx context.Context, due []string, notes map[string][]note, running map[string]bool) error {
+func (r *release) takeOver(ctx context.Context, due []string, notes map[string][]note, running map[string]bool, held map[string][]string) error {
 	of := func(kind, queue string) []note {
 		return where(notes[kind], func(n note) bool { return n.Queue == queue })
 	}
@@ -27,21 +27,12 @@ func (r *release) takeOver(ctx context.Context, due []string, notes map[string][
 		before := patternsIn(where(of("stored", queue), r.isOfOther)...)
 		gained = append(gained, where(r.patterns(queue), func(pattern string) bool { return !slices.Contains(before, pattern) })...)
 	}
-	for _, queue := range where(due, r.hasClaim) {
+	// The newer release's note stays, so only a note of this one shows it that its queue was undone.
+	for _, queue := range where(due, func(queue string) bool { return r.hasClaim(queue) || len(held[queue]) > 0 }) {
 		if err := r.store(ctx, queue, of("setting", queue)); err != nil {
 			return err
 		}
 		r.warnOfTwins(r.noteOf(queue), staying)
-	}
-	// Another release can keep a subscription out of its queue.
-	isKeptOut := func(pattern string) bool {
-		return slices.ContainsFunc(r.claimed, func(queue string) bool {
-			if slices.Contains(due, queue) || !slices.Contains(r.patterns(queue), pattern) {
-				return false
-			}
-			stored := of("stored", queue)
-			return len(stored) == 0 || !slices.Contains(stored[len(stored)-1].Patterns, pattern)
-		})
 	}
 	for _, queue := range slices.Backward(due) {
 		others, successors := where(of("stored", queue), r.isOfOther), slices.Concat(r.patterns(queue), gained)
@@ -50,12 +41,12 @@ func (r *release) takeOver(ctx context.Context, due []string, notes map[string][
 			return running[n.Release] && slices.ContainsFunc(r.patterns(queue), func(pattern string) bool { return !slices.Contains(n.Patterns, pattern) })
 		})...)
 		stays := func(pattern string) bool {
-			return r.isRefused(pattern) || isKeptOut(pattern) || (slices.Contains(before, pattern) && !matchesAny(successors, pattern))
+			return r.isRefused(pattern) || slices.Contains(held[queue], pattern) || (slices.Contains(before, pattern) && !matchesAny(successors, pattern))
 		}
 		undone, err := r.clear(ctx, queue, others, of("setting", queue), running, stays)
 		if err == nil {
 			r.undone = append(r.undone, where(undone, r.isNews)...)
-			// A subscription stays while its successor is refused, or its old name is in use. A later round needs its note.
+			// A subscription stays while it is held, its successor is refused, or its old name is in use. So does its note.
 			over := where(undone, func(n note) bool { return !slices.ContainsFunc(n.Patterns, stays) })
 			// A worker of another release may be storing at this moment. So its notes stay for one more round.
 			err = r.remove(ctx, where(over, func(n note) bool { return len(running) == 1 || r.seen[n.id] }))

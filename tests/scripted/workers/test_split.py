@@ -2,7 +2,7 @@
 
 import pytest
 from bench import QUEUE, only
-from test_moves import deploy
+from test_moves import deploy, subscribers
 from test_subscriptions import other_release
 
 pytestmark = only("python", "go", "typescript")
@@ -48,11 +48,26 @@ def test_a_worker_of_all_queues_rolls_all_back(bench):
     assert topics(bench) == ["paid"]
 
 
-def test_a_subscriber_that_has_moved_stays_until_its_old_queue_is_subscribed_again(
-    bench,
-):
+def test_a_subscriber_that_has_moved_returns_to_a_queue_without_workers(bench):
     deploy(bench, topic_queue="mail", only_queue=QUEUE)
     other_release(bench, {"mail": [], QUEUE: ["paid"]})
     bench.client.unsubscribe("mail", "paid")
     deploy(bench, topic_queue="mail", only_queue=QUEUE)
-    assert topics(bench) == ["paid"]
+    assert (topics(bench), subscribers(bench)) == (["paid"], ["mail"])
+
+
+def test_a_rollback_restores_a_renamed_topic_in_a_queue_without_workers(bench):
+    deploy(bench, topic_queue="mail", only_queue=QUEUE)
+    bench.worker.terminate()
+    bench.worker.wait()
+    other_release(bench, {"mail": ["settled"], QUEUE: []})
+    bench.client.unsubscribe("mail", "paid")
+    deploy(bench, topic_queue="mail", only_queue=QUEUE)
+    assert topics(bench) == ["paid", "settled"]
+
+
+def test_a_rollback_returns_a_schedule_to_a_queue_without_workers(bench):
+    for queue in ("mail", QUEUE, "mail"):
+        deploy(bench, topic_queue="mail", cron_queue=queue, only_queue=QUEUE)
+        schedules = [it for it in ("mail", QUEUE) if list(bench.client.list_schedules(it))]
+        assert schedules == [queue]

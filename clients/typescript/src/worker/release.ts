@@ -29,6 +29,7 @@ const REMEMBERED = 100;
 const LANGUAGE = "ts-";
 
 type Names = Pick<Note, "schedules" | "patterns">;
+type Held = (queue: string) => string[];
 
 /** One worker's part in this. */
 export class Release {
@@ -129,7 +130,9 @@ export class Release {
     const workers = await this.#living(notes.worker);
     const running = new Set([this.#id, ...workers.map(({ release }) => release)]);
     const claims = new Map(notes.release.map(({ release, queues }) => [release, queues]));
-    const newest = this.#newest(claims, running, workers, notes.stored);
+    // Later releases overwrite earlier ones.
+    const newest = new Map([...claims].flatMap(([it, queues]) => (running.has(it) ? queues.map((queue) => [queue, it]) : [])));
+    const held = this.#held(claims, workers, notes.stored);
     this.#orphans.forget((queue) => (newest.get(queue) ?? this.#id) !== this.#id);
     await this.#orphans.cancel();
     const byQueue = Map.groupBy(notes.stored, ({ queue }) => queue);
@@ -142,14 +145,18 @@ export class Release {
       const isKin = ({ release }: Note) =>
         (!release.includes("-") || release.startsWith(LANGUAGE)) && claims.get(release)?.some((it) => this.#claims.includes(it));
       if (!isOwn) this.missing.forget(queue);
-      if (newest.has(queue) ? isOwn && !isStored : stored.every(isKin)) {
+      // A note that stays only for a held subscription must not repeat the takeover.
+      const others = stored.filter(({ release }) => release !== this.#id);
+      const isKept = ({ id, patterns }: Note) => this.#undone.has(id) && held(queue).some((it) => patterns.includes(it));
+      const isDone = others.length && others.every(isKept) && !this.#pending.has(queue);
+      if (!isDone && (newest.has(queue) ? isOwn && !isStored : stored.every(isKin))) {
         this.#pending.add(queue);
         due.push(queue);
       } else if (this.#pending.delete(queue)) {
-        this.app.logger.info(oneLine(`${queue} keeps the settings and schedules of a newer release`));
+        this.app.logger.info(oneLine(`${queue} keeps the settings and schedules of a newer release that runs`));
       }
     }
-    await this.#takeOver(due, notes, running);
+    await this.#takeOver(due, notes, running, held);
     this.#seen = new Set([...notes.stored, ...notes.setting].map(({ id }) => id));
     for (const id of this.#undone) if (!this.#seen.has(id)) this.#undone.delete(id);
     const needed = new Set([...running, ...notes.stored.map(({ release }) => release)]);
@@ -157,23 +164,18 @@ export class Release {
   }
 
   /**
-   * The release whose declarations each queue must have. Where workers are split by queue, a newer release may only be restarting.
-   * It counts as rolled back once the queues of this code's tasks have workers again. Until then it keeps all queues that have none.
+   * For a queue without workers, the subscriptions that newer releases have added to this code's. Where workers are split by queue,
+   * such a release may only be restarting. So they stay until the queues of this code's tasks have workers again.
    */
-  #newest(claims: Map<string, string[]>, running: Set<string>, workers: Note[], stored: Note[]): Map<string, string> {
+  #held(claims: Map<string, string[]>, workers: Note[], stored: Note[]): Held {
     // The worker note of an older library names no queues.
     const theirs = workers.flatMap(({ queues, release }) => (queues.length ? queues : (claims.get(release) ?? [])));
     const served = new Set([...this.worksOn, ...theirs]);
-    const idle = new Set(this.app.handled().flatMap(({ queue }) => (served.has(queue) ? [] : queue)));
-    const newest = new Map<string, string>();
-    let isNewer = false;
-    // Later releases overwrite earlier ones.
-    for (const [release, queues] of claims) {
-      const isAway = isNewer && stored.some((it) => it.release === release && idle.has(it.queue));
-      for (const queue of queues) if (running.has(release) || (isAway && !served.has(queue))) newest.set(queue, release);
-      isNewer ||= release === this.#id;
-    }
-    return newest;
+    const isShort = this.app.handled().some(({ queue }) => !served.has(queue));
+    const ranks = [...claims.keys()];
+    const newer = stored.filter((it) => isShort && !served.has(it.queue) && ranks.indexOf(it.release) > ranks.indexOf(this.#id));
+    const own = subscriptionsOf(this.app).map(({ pattern }) => pattern);
+    return (queue) => patternsIn(newer.filter((it) => it.queue === queue)).filter((it) => !own.includes(it));
   }
 
   async #living(workers: Note[]): Promise<Note[]> {
@@ -190,7 +192,7 @@ export class Release {
    * Makes the queues as this release declares them, which can be not at all. A task can have moved between two. Its events would be
    * lost if the old one unsubscribed first, and are doubled until it has. So the queues that change are stored last, and undone first.
    */
-  async #takeOver(due: string[], notes: Notes, running: Set<string>): Promise<void> {
+  async #takeOver(due: string[], notes: Notes, running: Set<string>, held: Held): Promise<void> {
     const othersOf = (queue: string) => notes.stored.filter((it) => it.queue === queue && it.release !== this.#id);
     const listed = (all: Names[]) => `${[...new Set(all.flatMap((it) => [...it.schedules, ...it.patterns]))].sort()}`;
     const changing = due.filter((queue) => listed(othersOf(queue)) !== listed([this.#namesIn(queue)]));
@@ -200,20 +202,18 @@ export class Release {
     const gained = due.flatMap((queue) =>
       this.#namesIn(queue).patterns.filter((it) => !patternsIn(othersOf(queue)).includes(it)),
     );
-    // The subscriptions that another release keeps out of their queues.
-    const last = new Map(notes.stored.map(({ queue, patterns }) => [queue, patterns]));
-    const keptOut = this.#claims.flatMap((queue) =>
-      due.includes(queue) ? [] : this.#namesIn(queue).patterns.filter((it) => !last.get(queue)?.includes(it)),
-    );
-    for (const queue of order) if (this.#claims.includes(queue)) await this.#store(queue, notes.setting, staying);
+    for (const queue of order) {
+      // The newer release's note stays, so only a note of this one shows it that its queue was undone.
+      if (this.#claims.includes(queue) || held(queue).length) await this.#store(queue, notes.setting, staying);
+    }
     for (const queue of order.reverse()) {
       const own = this.#namesIn(queue).patterns;
       const successors = [...own, ...gained];
       // A running release can still publish to a topic in whose place the queue gains another.
       const before = othersOf(queue).filter((note) => running.has(note.release) && own.some((it) => !note.patterns.includes(it)));
       const renamed = patternsIn(before).filter((lost) => !successors.some((it) => matches(it, lost)));
-      // A subscription stays while its successor is refused, or its old name is in use. A later round needs its note.
-      const spared = [...this.missing.patterns, ...keptOut, ...renamed];
+      // A subscription stays while it is held, its successor is refused, or its old name is in use. So does its note.
+      const spared = [...this.missing.patterns, ...held(queue), ...renamed];
       const undone = await this.#undo(queue, othersOf(queue), notes.setting, running, spared);
       for (const { id } of undone) this.#undone.add(id);
       const over = undone.filter(({ patterns }) => !patterns.some((it) => spared.includes(it)));

@@ -131,12 +131,14 @@ class Release:
         workers = yield from self._living(notes["worker"])
         running = {self._id, *(note.fields["release"] for note in workers)}
         claims = {note.fields["release"]: note.fields["queues"] for note in notes["release"]}
-        newest = self._newest(claims, running, workers, notes["stored"])
+        # Later releases overwrite earlier ones.
+        newest = {queue: release for release in claims if release in running for queue in claims[release]}
         self._orphans.forget({queue for queue, release in newest.items() if release != self._id})
         yield from self._orphans.cancel()
         stored: dict[str, list[Note]] = {queue: [] for queue in self._claims}
         for note in notes["stored"]:
             stored.setdefault(note.fields["queue"], []).append(note)
+        held = self._held(claims, workers, stored)
 
         due = []
         for queue, of_queue in stored.items():
@@ -147,13 +149,16 @@ class Release:
                 is_due = newest[queue] == self._id and (queue in self._pending or releases != {self._id})
             if newest.get(queue) != self._id:
                 self._missing.forget(queue)
-            if is_due:
+            # A note that stays only for a held subscription must not repeat the takeover.
+            others = [it for it in of_queue if it.fields["release"] != self._id]
+            is_done = others and all(it.id in self._undone and held[queue] & _patterns([it]) for it in others)
+            if is_due and (queue in self._pending or not is_done):
                 self._pending.add(queue)
                 due.append(queue)
             elif queue in self._pending:
-                log.info("queue %r keeps the settings and schedules of a newer release", queue)
+                log.info("queue %r keeps the settings and schedules of a newer release that runs", queue)
                 self._pending.discard(queue)
-        yield from self._take_over(due, stored, notes["setting"], running)
+        yield from self._take_over(due, stored, notes["setting"], running, held)
 
         self._seen = {note.id for note in notes["stored"] + notes["setting"]}
         self._undone &= self._seen
@@ -161,27 +166,24 @@ class Release:
         unneeded = [note for note in notes["release"] if note.fields["release"] not in needed]
         yield from self._register.remove(unneeded[:-_REMEMBERED])
 
-    def _newest(
-        self, claims: dict[str, list[str]], running: set[str], workers: list[Note], stored: list[Note]
-    ) -> dict[str, str]:
-        """The release whose declarations each queue must have.
+    def _held(self, claims: dict[str, list[str]], workers: list[Note], stored: _Notes) -> dict[str, set[str]]:
+        """For each queue without workers, the subscriptions that newer releases have added to this code's.
 
-        Where workers are split by queue, a newer release may only be restarting. It counts as rolled back once the
-        queues of this code's tasks have workers again. Until then it keeps all queues that have none.
+        Where workers are split by queue, such a release may only be restarting. So they stay until the queues of this
+        code's tasks have workers again.
         """
         # The worker note of an older library names no queues.
         served = set(self._works_on).union(
             *(note.fields.get("queues") or claims.get(note.fields["release"], ()) for note in workers)
         )
-        idle = self._of_tasks - served
+        is_short = not self._of_tasks <= served
         newer = set(itertools.dropwhile(lambda release: release != self._id, claims))
-        away = newer & {note.fields["release"] for note in stored if note.fields["queue"] in idle}
-        # Later releases overwrite earlier ones.
+        own = {it for queue in self._claims for it in self._declared.patterns(queue)}
         return {
-            queue: release
-            for release in claims
-            for queue in claims[release]
-            if release in running or (release in away and queue not in served)
+            queue: _patterns(it for it in notes if it.fields["release"] in newer) - own
+            if is_short and queue not in served
+            else set()
+            for queue, notes in stored.items()
         }
 
     def _is_kin(self, release: str, claims: Iterable[str]) -> bool:
@@ -196,7 +198,9 @@ class Release:
         yield from self._register.remove(silent)
         return [note for note in workers if note not in silent]
 
-    def _take_over(self, due: list[str], stored: _Notes, earlier: list[Note], running: set[str]) -> Steps[None]:
+    def _take_over(
+        self, due: list[str], stored: _Notes, earlier: list[Note], running: set[str], held: dict[str, set[str]]
+    ) -> Steps[None]:
         """Makes the queues as this release declares them, which can be not at all.
 
         A task can have moved between two. Its events would be lost if the old one unsubscribed first, and are doubled
@@ -216,18 +220,16 @@ class Release:
         gained = [it for queue in due for it in self._declared.patterns(queue) if it not in before(queue, "patterns")]
         due = sorted(due, key=changes)
         staying = [note for queue in stored.keys() - {*due, *self._claims} for note in stored[queue]]
-        # The subscriptions that another release keeps out of their queues.
-        in_force = {queue: _patterns(stored[queue][-1:]) for queue in {*self._claims} - {*due}}
-        kept_out = {it for queue in in_force for it in self._declared.patterns(queue) if it not in in_force[queue]}
         for queue in due:
-            if queue in self._claims:
+            # The newer release's note stays, so only a note of this one shows it that its queue was undone.
+            if queue in self._claims or held[queue]:
                 yield from self._store(queue, earlier, staying)
         for queue in reversed(due):
             successors = [*self._declared.patterns(queue), *gained]
-            spared = self._missing.patterns() | kept_out | self._renamed(queue, stored[queue], running, successors)
+            spared = self._missing.patterns() | held[queue] | self._renamed(queue, stored[queue], running, successors)
             undone = yield from self._undo(queue, stored[queue], earlier, running, spared)
             self._undone.update(note.id for note in undone)
-            # A subscription stays while its successor is refused, or its old name is in use. A later round needs its note.
+            # A subscription stays while it is held, its successor is refused, or its old name is in use. So does its note.
             over = [it for it in undone if spared.isdisjoint(it.fields.get("patterns", ()))]
             # A worker of another release may be storing at this moment. So its notes stay for one more round.
             yield from self._register.remove(it for it in over if len(running) == 1 or it.id in self._seen)
