@@ -51,7 +51,7 @@ fn every_flag_is_an_environment_variable() {
                 &["max_age", "max_idle", "topic", "batch", "lossy"],
                 &["key_window", "dead_queue", "no_dead_queue", "to", "back"],
                 &["keep", "require_spare", "snooze", "from", "without_queue", "add_to"],
-                &["parent", "with_children", "flow_jobs", "batch_queue", "result"],
+                &["parent", "with_children", "flow_jobs", "events", "batch_queue", "result"],
                 &["annotations", "remove_annotations", "scoped", "deleted"],
                 &["on_failure", "no_on_failure", "exempt_wakes", "no_exempt_wakes"],
                 &["private_results", "no_private_results", "from_start", "idempotency_key"],
