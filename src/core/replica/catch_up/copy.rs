@@ -16,7 +16,7 @@ use crate::core::planted::planted;
 use crate::core::replica::Replica;
 use crate::core::replica::log::snapshot::Snapshot;
 use crate::core::replica::status::Status;
-use crate::model::types::{Instant, ReplicaId, Seq};
+use crate::model::types::{Instant, MAX_SLOTS, ReplicaId, Seq};
 
 /// What a source may need to read from its disk, besides the round trip.
 const READ_TIME: Duration = Duration::from_millis(1);
@@ -217,7 +217,8 @@ impl Replica {
         };
         assert!(!self.has_new_disk(), "who has a new disk learns nothing");
         if copy.exceeds(self.datagrams.replicas()) {
-            self.counters.impossible_views += 1;
+            // The source can have fenced a new replica before its files show that change as delivered. This one learns of it soon.
+            self.counters.impossible_views += u64::from(copy.exceeds(MAX_SLOTS));
             return self.give_copy_up();
         }
         let repairs = self.must_replace_state();
