@@ -129,7 +129,7 @@ test("the compiler and the package refuse wrong uses", async () => {
   // @ts-expect-error: no unit
   assert.throws(() => app.task("limited", { timeLimit: "30" }), /timeLimit: "30" is no duration/);
   for (const name of ["dueTime", "key", "group", "queue"])
-    await assert.rejects(mail.send({ to: "" }, { [name]: 5 }), new RegExp(`${name} takes a (Date|string).*, not 5`));
+    await assert.rejects(mail.send({ to: "" }, { [name]: 5 }), new RegExp(`${name} must be a (Date|string).*, not 5`));
   // @ts-expect-error: no such field
   await assert.rejects(app.client.call("Push", { name: "" }), /no field 'name'/);
   // @ts-expect-error: not a string

@@ -75,7 +75,7 @@ export function newItem<A>(args: A, options: JobOptions<A>, stored = args): Outg
 }
 
 function wrongType(option: string, takes: string, value: unknown): TypeError {
-  return new TypeError(`${option} takes ${takes}, not ${typeof value === "string" ? `"${value}"` : value}`);
+  return new TypeError(`${option} must be ${takes}, not ${typeof value === "string" ? `"${value}"` : value}`);
 }
 
 /** The arguments of a job; for a batch, those of its last task. `undefined` unless the body is a JSON object. */
