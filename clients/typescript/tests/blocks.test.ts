@@ -348,6 +348,18 @@ describe("a worker", { concurrency: true }, () => {
     });
   }
 
+  test("excuses a job whose subprocess has ended by SIGTERM before the worker has seen that signal", async () => {
+    const parent = `async () => {
+      await once(spawn("sh", ["-c", "kill $$"]), "close");
+      process.kill(process.pid, "SIGTERM");
+      await once(process, "SIGTERM");
+      throw new Error("the subprocess has ended");
+    }`;
+    const { jobs, run } = await prepare({ parent }, {});
+    assert.deepEqual(await run(), [0, null]);
+    assert.match((await jobs()).parent, / 0$/);
+  });
+
   for (const state of ["killed", "paused", "never there"]) {
     test(`that is idle exits soon at SIGTERM if the cluster is ${state}`, async () => {
       const { endpoints, replicas } = await startCluster(1);

@@ -32,12 +32,16 @@ export function outliveReaders(): () => void {
 /** The subprocesses that start between its construction and `close`. */
 export class Leftovers {
   readonly #children = new Set<ChildProcess>();
+  #terminatedAt = Number.NEGATIVE_INFINITY;
   readonly #note = (message: unknown) => {
     const child = (message as { process: ChildProcess }).process;
     this.#children.add(child);
     noteSubprocess();
     // After its `exit`, its descendants can still keep its pipes open.
-    child.once("close", () => this.#children.delete(child));
+    child.once("close", (_, signal) => {
+      this.#children.delete(child);
+      if (signal === "SIGTERM") this.#terminatedAt = performance.now();
+    });
   };
 
   constructor() {
@@ -45,8 +49,9 @@ export class Leftovers {
     watched.add(this.#children);
   }
 
-  get count(): number {
-    return this.#children.size;
+  /** Whether a signal to all processes can have hit one. The event loop can see its end before that signal. */
+  get canBeHit(): boolean {
+    return this.#children.size > 0 || performance.now() - this.#terminatedAt < 1000;
   }
 
   close(): void {

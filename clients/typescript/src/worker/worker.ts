@@ -178,7 +178,7 @@ export class Worker {
       signal ? onAbort(signal, () => this.#drain()) : onSignals(onSignal, () => this.#force()),
       onAbort(force, () => this.#force()),
       onAbort(this.#draining.signal, () => {
-        this.#isInterrupted ||= leftovers.count > 0;
+        this.#isInterrupted ||= leftovers.canBeHit;
       }),
     ];
 
