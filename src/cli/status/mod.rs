@@ -141,7 +141,7 @@ pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
             paragraphs.splice(..usize::from(told(&answers).next().is_none()), [obstacle]);
         }
         paragraphs.extend(security::cannot_start(&answers));
-        paragraphs.extend(queues::paragraphs(&queues, &pauses));
+        paragraphs.extend(queues::paragraphs(&queues, |held| pauses.cures(held)));
         paragraphs.extend(schedules::paragraphs(&blocked, unsearched));
         paragraphs.iter().try_for_each(|it| writeln!(out, "{}\n", wrapped(it)))?;
         let table = if arguments.verbose { table::wide(&answers) } else { table::narrow(&answers) };

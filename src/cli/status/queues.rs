@@ -2,7 +2,6 @@
 
 use serde_json::{Value, json};
 
-use super::pauses::Pauses;
 use crate::cli::output::paste::quoted_visibly;
 use crate::cli::queues::keeps_failing;
 use crate::client::Client;
@@ -62,7 +61,7 @@ pub(super) fn stall_objects(queues: &[QueueStatus]) -> Vec<Value> {
 }
 
 /// One for each cause.
-pub(super) fn paragraphs(queues: &[QueueStatus], pauses: &Pauses) -> Vec<String> {
+pub(super) fn paragraphs(queues: &[QueueStatus], cures: impl Fn(&[&str]) -> String) -> Vec<String> {
     let mut paragraphs = Vec::new();
     if let [first, others @ ..] = &names(queues, is_full)[..] {
         paragraphs.push(format!(
@@ -73,7 +72,7 @@ pub(super) fn paragraphs(queues: &[QueueStatus], pauses: &Pauses) -> Vec<String>
         ));
     }
     if let [first, others @ ..] = &names(queues, holds_jobs_back)[..] {
-        let cures = pauses.cures(&names(queues, holds_jobs_back));
+        let cures = cures(&names(queues, holds_jobs_back));
         paragraphs
             .push(format!("Jobs of {} wait for a pause to end.{cures}", first_of(first, others)));
     }

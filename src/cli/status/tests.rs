@@ -63,7 +63,7 @@ fn a_queue_is_named_once_its_jobs_have_had_no_worker_for_long() {
         queue("paused", "paused", Some(60), None),
     ];
     assert_eq!(queues::names(&all, queues::lacks_workers), ["forgotten", "left"]);
-    let text = queues::paragraphs(&all, &Pauses::default()).concat();
+    let text = queues::paragraphs(&all, |held| Pauses::default().cures(held)).concat();
     assert!(text.starts_with("Jobs of forgotten and left have waited for 10"), "{text}");
 }
 
