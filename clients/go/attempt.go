@@ -89,42 +89,52 @@ func (j *Job) supervise(ctx context.Context) (err error) {
 		defer cancel()
 	}
 	ended := make(chan error, 1)
-	go func() {
-		err := errors.New("its function called runtime.Goexit")
-		defer func() {
-			// The slot is free before the report is confirmed, so the next jobs do not wait for that.
-			w.update(func() {
-				if hung := slices.Index(w.hung, j); hung >= 0 {
-					w.hung = slices.Delete(w.hung, hung, hung+1)
-				} else {
-					w.running--
-				}
-				w.pace(j, err)
-				j.hasReturned = true
-			})
-			ended <- err
-		}()
-		err = recovering(func() error {
-			if j.earlier != nil && cmp.Or(ctx.Err(), w.accepting.Err(), w.whyStuck()) != nil {
-				return &ending{error: cmp.Or(context.Cause(ctx), ErrStopped), untried: true, notBegun: true, silent: true}
+	go j.guard(func() error {
+		if j.earlier != nil && cmp.Or(ctx.Err(), w.accepting.Err(), w.whyStuck()) != nil {
+			return &ending{error: cmp.Or(context.Cause(ctx), ErrStopped), untried: true, notBegun: true, silent: true}
+		}
+		if j.handler.isSpent(j.Attempts) {
+			// The cluster counts the delivery of each job that a worker rejects, so the error must explain that number.
+			last := cmp.Or(j.LastError, "no attempt is left")
+			return Reject(fmt.Errorf("%s; attempt %d did not begin, because the task allows only %d", last, j.Attempts, j.handler.maxAttempts))
+		}
+		err := j.runMiddleware(ctx)
+		// The methods of an error are the job's code too. Those of a nil pointer often panic.
+		IsFailure(err)
+		return err
+	}, func(err error) {
+		// The slot is free before the report is confirmed, so the next jobs do not wait for that.
+		w.update(func() {
+			if hung := slices.Index(w.hung, j); hung >= 0 {
+				w.hung = slices.Delete(w.hung, hung, hung+1)
+			} else {
+				w.running--
 			}
-			if j.handler.isSpent(j.Attempts) {
-				// The cluster counts the delivery of each job that a worker rejects, so the error must explain that number.
-				last := cmp.Or(j.LastError, "no attempt is left")
-				return Reject(fmt.Errorf("%s; attempt %d did not begin, because the task allows only %d", last, j.Attempts, j.handler.maxAttempts))
-			}
-			err := j.runMiddleware(ctx)
-			// The methods of an error are the job's code too. Those of a nil pointer often panic.
-			IsFailure(err)
-			return err
+			w.pace(j, err)
+			j.hasReturned = true
 		})
-	}()
+		ended <- err
+	})
 	select {
 	case err = <-ended:
 	case <-ctx.Done():
 		err = j.awaitReturn(ctx, ended)
 	}
 	return j.explain(ctx, err)
+}
+
+var errGoexit = errors.New("its function called runtime.Goexit")
+
+// guard reports how a function has ended, also if that ends its goroutine. exitIfLeaving looks for this name in the stack.
+func (j *Job) guard(function func() error, report func(error)) {
+	err := errGoexit
+	defer func() {
+		if err == errGoexit && j.decide(nil) == errLeaves {
+			err = errLeaves
+		}
+		report(err)
+	}()
+	err = recovering(function)
 }
 
 // awaitReturn gives the function its grace period. The time in which a step is saved does not count.
@@ -148,6 +158,10 @@ func (j *Job) explain(ctx context.Context, err error) error {
 	if cause == nil {
 		return j.unlessSignalled(err)
 	}
+	// The job leaves, even if its function still waits for the goroutine of its step.
+	if cause == errLeaves {
+		return errLeaves
+	}
 	// A time limit costs the attempt, even if the function then snoozes.
 	if end, _ := errors.AsType[*ending](err); value(end).untried && errors.Is(cause, ErrTimeLimit) {
 		err = errors.New(end.Error())
@@ -165,7 +179,15 @@ func (j *Job) explain(ctx context.Context, err error) error {
 }
 
 func (j *Job) runMiddleware(ctx context.Context) error {
-	next := func(inner context.Context) error { return j.explain(ctx, j.run(inner)) }
+	next := func(inner context.Context) error {
+		if len(j.worker.config.Middleware) == 0 {
+			return j.explain(ctx, j.run(inner))
+		}
+		// A job that leaves ends its goroutine, but middleware must go on.
+		ended := make(chan error, 1)
+		go j.guard(func() error { return j.run(inner) }, func(err error) { ended <- err })
+		return j.explain(ctx, <-ended)
+	}
 	for _, middleware := range slices.Backward(j.worker.config.Middleware) {
 		inner := next
 		next = func(ctx context.Context) error {
@@ -204,12 +226,8 @@ func (j *Job) conclude(err error) error {
 	if errors.Is(verdict, ErrWaiting) && !errors.Is(err, ErrWaiting) {
 		return j.mistake("its code caught the wait and returned %v: return that error, or wrap it with %%w", err)
 	}
-	end, _ := errors.AsType[*ending](err)
-	if errors.Is(verdict, errLeaves) && value(end).dead {
-		j.log(slog.LevelWarn, "took its worker's shutdown for a failed step, and goes on elsewhere despite its Reject: check IsFailure first. "+useOnFailure)
-	}
 	if after, ok := errors.AsType[*afterFailure](verdict); ok {
-		if value(end).dead {
+		if end, _ := errors.AsType[*ending](err); value(end).dead {
 			return err
 		}
 		return cmp.Or(after.stepError, err, verdict)

@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -141,19 +142,64 @@ func TestStepsResetTheAttemptsAndAShutdownLeavesBeforeTheNextOne(t *testing.T) {
 	})
 }
 
-func TestAJobThatTakesAShutdownForAFailedStepGoesOnWithAWarning(t *testing.T) {
-	s, _ := onFake(t)
-	running, stop := context.WithCancel(s.ctx)
-	defer stop()
-	id := s.send(s.task("order", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
-		must(ftqueue.Step(ctx, job, "charge", func() (int, error) { stop(); return 0, nil }))
-		_, err := ftqueue.Step(ctx, job, "ship", func() (int, error) { return 0, nil })
-		s.equal(ftqueue.IsFailure(err), false)
-		return 0, ftqueue.Reject(err)
-	}), 0)
-	s.is(s.worker.RunUntilEmpty(running), nil)
-	s.equal(s.job(id).State, api.StateReady)
-	s.equal(strings.Count(s.log.String(), "shutdown for a failed step"), 1)
+func TestAStepThatAShutdownPreventsDoesNotReturn(t *testing.T) {
+	for name, call := range map[string]func(ctx context.Context, step func()){
+		"directly": func(_ context.Context, step func()) { step() },
+		"in a group": func(_ context.Context, step func()) {
+			var group sync.WaitGroup
+			group.Go(step)
+			group.Wait()
+		},
+		"in a goroutine": func(ctx context.Context, step func()) { go step(); <-ctx.Done() },
+	} {
+		for _, hasMiddleware := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, hasMiddleware), func(t *testing.T) {
+				inBubble(t, func(s *site, _ *proxy) {
+					var seen, cause error
+					if hasMiddleware {
+						s.configure(ftqueue.WorkerConfig{Middleware: []ftqueue.Middleware{func(ctx context.Context, _ *ftqueue.Job, next func(context.Context) error) error {
+							seen = next(ctx)
+							return seen
+						}}})
+					}
+					running, stop := context.WithCancel(s.ctx)
+					defer stop()
+					id := s.send(s.task("order", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
+						defer func() { cause = context.Cause(ctx) }()
+						must(ftqueue.Step(ctx, job, "charge", func() (int, error) { stop(); return 0, nil }))
+						call(ctx, func() {
+							_, err := ftqueue.Step(ctx, job, "ship", func() (int, error) { return 0, nil })
+							s.Errorf("the step returned %v", err)
+						})
+						return 0, ftqueue.Reject(nil)
+					}), 0)
+					s.is(s.worker.RunUntilEmpty(running), nil)
+					s.equal([]any{s.job(id).State, s.job(id).Attempts, s.job(id).LastError}, []any{api.StateReady, uint32(0), ""})
+					s.equal([]bool{errors.Is(seen, ftqueue.ErrStopped), ftqueue.IsFailure(seen)}, []bool{hasMiddleware, false})
+					// Deferred calls can still use the context.
+					s.equal(errors.Is(cause, ftqueue.ErrStopped), name != "directly")
+					s.equal(regexp.MustCompile("WARN|ERROR").FindString(s.log.String()), "")
+				})
+			})
+		}
+	}
+}
+
+func TestAJobLeavesAlthoughItWaitsForTheGoroutineOfItsStep(t *testing.T) {
+	inBubble(t, func(s *site, _ *proxy) {
+		running, stop := context.WithCancel(s.ctx)
+		defer stop()
+		shipped := make(chan error)
+		defer close(shipped)
+		id := s.send(s.task("order", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
+			must(ftqueue.Step(ctx, job, "charge", func() (int, error) { stop(); return 0, nil }))
+			go func() { shipped <- failure(ftqueue.Step(ctx, job, "ship", func() (int, error) { return 0, nil })) }()
+			s.is(<-shipped, nil)
+			return 0, nil
+		}), 0)
+		s.is(s.worker.RunUntilEmpty(running), nil)
+		s.equal([]any{s.job(id).State, s.job(id).Attempts, s.job(id).LastError}, []any{api.StateReady, uint32(0), ""})
+	})
 }
 
 func TestAShutdownThatEndsASubprocessCostsNoAttempt(t *testing.T) {

@@ -1,11 +1,14 @@
 package ftqueue
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
+	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -168,6 +171,7 @@ func (j *Job) logged(ctx context.Context, call, name string, body func(*entry) e
 	case errors.Is(verdict, ErrWaiting):
 		return j.mistake("its code caught the wait, and went on to %s", this)
 	case verdict != nil:
+		j.exitIfLeaving(verdict)
 		if IsFailure(verdict) {
 			j.log(slog.LevelWarn, "skips "+this+", because the attempt has failed. "+useOnFailure)
 		}
@@ -278,9 +282,11 @@ func readValue[T any](ctx context.Context, job *Job, e *entry) (value T, err err
 // The function runs again if it fails, or if the worker dies before the save. All values of a job can have 64 KiB together.
 // The function does not begin once ctx has ended. But neither ctx nor the time limit interrupts the save.
 //
-// A finished step resets the job's attempts. In a graceful shutdown, a job that has one leaves before its next step:
-// Step returns [ErrStopped], for which [IsFailure] is false, and another worker goes on. Neither holds for a job with a single attempt.
-// A job that expires within an hour stays too.
+// A finished step resets the job's attempts. In a graceful shutdown, a job that has one leaves before its next step,
+// and another worker goes on. Neither holds for a job with a single attempt. A job that expires within an hour stays too.
+//
+// To leave, Step ends its goroutine with [runtime.Goexit]: only deferred calls run. Middleware gets [ErrStopped], for which
+// [IsFailure] is false. In a goroutine that the job has started, Step also ends the job's context with that cause.
 func Step[T any](ctx context.Context, job *Job, name string, function func() (T, error)) (result T, err error) {
 	err = job.logged(ctx, "step", name, func(e *entry) error {
 		if e.Value == nil {
@@ -297,6 +303,18 @@ func Step[T any](ctx context.Context, job *Job, name string, function func() (T,
 // errLeaves ends a run between two steps. Without notBegun, the job would wait for a second delivery of its rate.
 var errLeaves error = &ending{error: ErrStopped, untried: true, notBegun: true, silent: true}
 
+// exitIfLeaving does not return an error, because the function would take it for a failed step, and undo the earlier ones.
+func (j *Job) exitIfLeaving(verdict error) {
+	if verdict != errLeaves {
+		return
+	}
+	// The function may be waiting for another goroutine. But if this is its own, its deferred calls may need the context.
+	if !bytes.Contains(debug.Stack(), []byte(".(*Job).guard(")) {
+		j.stop(errLeaves)
+	}
+	runtime.Goexit()
+}
+
 func (j *Job) runStep(ctx context.Context, e *entry, function func() (any, error)) error {
 	f := &j.flow
 	if i := slices.IndexFunc(f.Kept, func(kept entry) bool { return kept.Name == e.Name }); i >= 0 {
@@ -307,7 +325,9 @@ func (j *Job) runStep(ctx context.Context, e *entry, function func() (any, error
 	// It could be dead before another worker gets it.
 	expiresSoon := !j.ExpireTime.IsZero() && time.Until(j.ExpireTime) < time.Hour
 	if j.worker.accepting.Err() != nil && hasStep && !j.hasSingleAttempt() && !expiresSoon {
-		return j.decide(errLeaves)
+		verdict := j.decide(errLeaves)
+		j.exitIfLeaving(verdict)
+		return verdict
 	}
 	if ctx.Err() != nil {
 		return j.decide(ctx.Err())

@@ -45,6 +45,7 @@ type WorkerConfig struct {
 }
 
 // Middleware calls next once, and returns its error. It gets a panic as a [PanicError]. See also [IsFailure].
+// The job's function runs in another goroutine.
 type Middleware func(ctx context.Context, job *Job, next func(context.Context) error) error
 
 // A Worker runs jobs, renews their leases, and reports how they end. Give it functions with [Task.Handle].

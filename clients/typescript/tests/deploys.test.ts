@@ -5,7 +5,7 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { type App, type api, CallError, type Job, Reject, Retry } from "ftqueue";
+import { type App, type api, CallError, isWait, type Job, Reject, Retry } from "ftqueue";
 import { Fake } from "ftqueue/testing";
 import { newApp, scratch } from "./support.ts";
 
@@ -173,18 +173,22 @@ for (const maxAttempts of [1, 5]) {
   });
 }
 
-test("a job that takes a shutdown for a failed step goes on, with a warning", async () => {
+test("a step that a shutdown prevents never settles, and the job's signal aborts after its hooks", async () => {
   const { app, log, job } = faked();
   const stop = new AbortController();
-  const id = await app
-    .task("order", async (_, job) => {
-      await job.step("charge", () => stop.abort());
-      await job.step("ship", () => {}).catch(() => Promise.reject(new Reject("refunded")));
-    })
-    .send({});
+  const seen: unknown[] = [];
+  app.use({ aroundJob: (job, next) => next().then(() => void seen.push(job.signal.aborted)) });
+  const order = async (_: object, job: Job) => {
+    job.signal.onabort = () => seen.push(isWait(job.signal.reason));
+    await job.step("charge", () => stop.abort());
+    await job.step("ship", () => {}).finally(() => seen.push("settled"));
+  };
+  const id = await app.task("order", order, { timeLimit: "1h" }).send({});
   await app.run({ signal: stop.signal, concurrency: 1 });
-  assert.equal((await job(id)).state, "STATE_READY");
-  assert.match(log.join(), /shutdown for a failed step.*isWait/);
+  const { state, attempts, lastError } = await job(id);
+  assert.deepEqual([seen, state, attempts, lastError], [[false, true], "STATE_READY", 0, ""]);
+  assert.match(log.join(), /leaves before its next step/);
+  assert.doesNotMatch(log.join(), /failed|still runs/);
 });
 
 for (const [kind, defaults] of [["join", "0.6"], ["fold", "0.6"], ["join"], ["fold"]] as const) {

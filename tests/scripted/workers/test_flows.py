@@ -238,6 +238,18 @@ def test_at_a_stop_a_job_leaves_before_its_next_step_unless_it_could_expire(libr
     assert [(job.id, job.state) for job in library.jobs()] == [(ids[0], "ready"), (ids[2], "ready")]
 
 
+def test_a_job_that_leaves_does_not_take_its_next_step_for_a_failed_one(library):
+    [id] = library.client.push(QUEUE, [ftqueue.NewItem("{}", headers={"task": "stages"})])
+    library.start()
+    library.until("it is in its first step", lambda: library.notes("tick"))
+    library.worker.terminate()
+    library.until("it has the signal", lambda: library.sample.stopping in library.log())
+    library.open()
+    assert library.worker.wait(PATIENCE) == 0
+    assert (library.notes("undo"), library.done()) == ([], [])
+    assert [(job.id, job.state, job.attempts, job.last_error) for job in library.jobs()] == [(id, "ready", 0, "")]
+
+
 def test_a_job_that_leaves_before_its_next_step_needs_no_second_delivery_of_its_rate(library):
     library.set(rate_per_group=(1, 3600))
     [id] = library.client.push(QUEUE, [ftqueue.NewItem("{}", headers={"task": "stages"}, group="tenant")])

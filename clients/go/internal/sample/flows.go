@@ -68,7 +68,11 @@ func handleFlows() {
 		if _, err := ftqueue.Step(ctx, job, "first", func() (int, error) { return 0, hold(ctx, job, 0) }); err != nil {
 			return nil, err
 		}
-		return ftqueue.Step(ctx, job, "second", func() (any, error) { return nil, nil })
+		if _, err := ftqueue.Step(ctx, job, "second", func() (any, error) { return nil, nil }); err != nil {
+			note("undo", job)
+			return nil, ftqueue.Reject(err)
+		}
+		return nil, nil
 	})
 	task("forward", func(ctx context.Context, job *ftqueue.Job, _ struct{}) (any, error) {
 		job.Then(ctx, slices.Collect(numbers("square", "other", 0, 1))...)

@@ -96,7 +96,7 @@ export class Wait extends Error {
   }
 }
 
-/** Whether the error only ends a job's function for now: for children, a signal, a sleep or a shutdown. A `catch` must throw it again. */
+/** Whether the error only ends a job's function for now: for children, a signal or a sleep. A `catch` must throw it again. */
 export function isWait(error: unknown): boolean {
   return causes(error).some((each) => each instanceof Wait);
 }

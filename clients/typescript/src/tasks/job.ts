@@ -40,7 +40,7 @@ export class Job {
     this.task = run.task?.name ?? "";
   }
 
-  /** Aborts at the time limit, a cancel, a lost lease or a forced stop. Pass it to all that you await. */
+  /** Aborts at the time limit, a cancel, a lost lease or a forced stop, and once the job has left at a shutdown. Pass it to all that you await. */
   get signal(): AbortSignal {
     return this.#run.signal;
   }
@@ -71,7 +71,10 @@ export class Job {
     this.#run.flow.progress(done, total);
   }
 
-  /** Runs the function and saves its value, so that later runs skip it. All values together can have 64 KiB of JSON. */
+  /**
+   * Runs the function and saves its value, so that later runs skip it. All values together can have 64 KiB of JSON.
+   * In a graceful shutdown, a job with a finished step leaves before its next one. That promise never settles, and `signal` aborts.
+   */
   step<T>(name: string, run: () => T | Promise<T>): Promise<T> {
     return this.#run.flow.step(name, run);
   }

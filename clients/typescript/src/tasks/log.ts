@@ -25,6 +25,8 @@ export interface Host {
   /** Its worker has begun a graceful shutdown. */
   readonly isStopping: boolean;
   warn(text: string): void;
+  /** Ends the attempt without its function. The promise never settles, so no `catch` takes this for a failed step. */
+  leave(wait: Wait): Promise<never>;
   /** Keeps this error from ending the process, although the function has not awaited a promise that it rejects. */
   tolerate(error: unknown): void;
   /** The wait for this call to the cluster does not count against the job's time limit. */
@@ -102,7 +104,6 @@ export class Log {
 
   /** Throws unless the function can go on to this. */
   check(what: string): void {
-    // A function that catches the errors of its steps has made no mistake if the worker stops.
     if (this.#ending instanceof Wait && this.#ending.until) {
       this.#ending = new Reject(
         `the function caught the wait, and went on to ${what}: await each call, and rethrow if isWait(error)`,
@@ -140,12 +141,16 @@ export class Log {
     return at < 0 ? undefined : spare.splice(at, 1)[0];
   }
 
-  /** Call it before a new step. It throws if the step must not run now. */
+  /** Call it before a new step. If the step must not run now, it throws or never settles. */
   async beginStep(entry: Entry): Promise<void> {
     const { isStopping, isSingle, item } = this.host;
     // It could be dead before another worker gets it.
     const expiresSoon = Number(item.expireTime) < Date.now() + 60 * MINUTE;
-    if (isStopping && !isSingle && !expiresSoon && this.#saved.log.some(({ call }) => call === "step")) throw new Wait();
+    if (isStopping && !isSingle && !expiresSoon && this.#saved.log.some(({ call }) => call === "step")) {
+      const wait = new Wait();
+      this.#ending = wait;
+      return this.host.leave(wait);
+    }
     const needed = this.#needed;
     this.#needed = 0;
     if (!needed && this.#saved.mismatch === undefined) return;
@@ -210,8 +215,6 @@ export class Log {
     if (this.#ending instanceof AfterFailure) return this.#stepError;
     if (this.#ending instanceof Wait && this.#ending.until && !isWait(error))
       return new Reject("the function caught the wait, and failed", { cause: error });
-    if (this.#ending instanceof Wait && error instanceof Reject)
-      this.host.warn("took its worker's shutdown for a failed step, and goes on despite its Reject: rethrow if isWait(error)");
     return this.#ending instanceof Mismatch ? this.#awaitOtherCode(this.#ending.message) : (this.#ending ?? error);
   }
 

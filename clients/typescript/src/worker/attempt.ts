@@ -60,6 +60,9 @@ export class Attempt {
   #siblings = 0;
   #hasEnded = false;
   #onStop?: () => void;
+  /** Set while the job's function runs. */
+  #abandon?: (wait: Wait) => void;
+  #left?: Wait;
   #limit = UNWATCHED;
   /** Set while the time limit runs. */
   #timer?: { due: number; cancel(): void };
@@ -130,9 +133,16 @@ export class Attempt {
     // Once the function has ended, its own ack or wait can be what ended the lease.
     if (this.stopped || (this.#hasEnded && why !== "forced")) return;
     this.stopped = new Stop(why);
-    this.tolerate(this.stopped);
-    quietPipes(() => this.#abort.abort(this.stopped));
+    this.#abortWith(this.stopped);
     if (!this.#hasEnded) this.#onStop?.();
+  }
+
+  leave(wait: Wait): Promise<never> {
+    // The attempt cannot end without a hook that makes a step.
+    if (!this.#abandon) throw wait;
+    this.#left = wait;
+    this.#abandon(wait);
+    return new Promise(() => {});
   }
 
   follow(encode: () => Outgoing): void {
@@ -178,9 +188,16 @@ export class Attempt {
       this.#flow?.log.saver.close();
       this.#timer?.cancel();
       for (const cancel of timers) cancel();
+      // Its `finally` blocks never run, so this is its chance to clean up.
+      if (this.#left) this.#abortWith(Object.assign(new Stop("forced"), { cause: this.#left }));
     }
     // A function that returns because of its signal has not done its work.
     if (this.stopped) throw this.stopped;
+  }
+
+  #abortWith(reason: Stop): void {
+    this.tolerate(reason);
+    quietPipes(() => this.#abort.abort(reason));
   }
 
   #stopAfter(ms: number): void {
@@ -218,7 +235,12 @@ export class Attempt {
       // A failure handler reads the arguments itself, because it runs even if they do not fit.
       const args = task.isFailureTask ? {} : await this.#arguments(task);
       this.hasBegun = true;
-      const value = await task.handler?.(args, job);
+      const value = await new Promise((resolve, reject) => {
+        this.#abandon = reject;
+        Promise.resolve(task.handler?.(args, job)).then(resolve, reject);
+      }).finally(() => {
+        this.#abandon = undefined;
+      });
       await this.#flow?.returned();
       if (this.stopped) throw this.stopped;
       storable("the result", () => this.#keep(task, value));

@@ -2,7 +2,7 @@
 
 import { appendFileSync, existsSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { App, Retry, Snooze, WaitTimeout } from "../../../../clients/typescript/dist/index.js";
+import { App, Reject, Retry, Snooze, WaitTimeout } from "../../../../clients/typescript/dist/index.js";
 
 const app = new App({ queue: "jobs", name: process.env.APP, defaults: process.env.DEFAULTS });
 const tasks = {};
@@ -65,7 +65,12 @@ const handlers = {
   },
   async stages(args, job) {
     await job.step("first", () => handlers.hold(args, job));
-    await job.step("second", () => {});
+    try {
+      await job.step("second", () => {});
+    } catch (cause) {
+      note("undo", job);
+      throw new Reject("undone", { cause });
+    }
   },
   square: ({ n }) => n * n,
   grow({ n }, job) {

@@ -156,7 +156,11 @@ def tidy(job):
 @flow_task
 def stages(job):
     job.step("first", hold, job, 0)
-    job.step("second", lambda: None)
+    try:
+        job.step("second", lambda: None)
+    except Exception as error:
+        note("undo", job)
+        raise ftqueue.Reject("undone") from error
 
 
 @flow_task
