@@ -2,6 +2,9 @@
 
 import asyncio
 import contextlib
+import functools
+import gc
+import inspect
 import json
 import operator
 import random
@@ -317,6 +320,43 @@ def test_the_error_of_a_step_stands_if_other_calls_follow(ftqueue_fake, caplog, 
     assert (job.state, job.attempts) == ("dead", attempts)
     assert job.last_error.startswith(f"{kind.__name__}; while handling ValueError")
     assert ("step 'b'" in caplog.text, "step 'c'" in caplog.text) == (True, False)
+
+
+@pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")
+@pytest.mark.parametrize("defaults", ["0.6", None])
+@pytest.mark.parametrize("call", ["step", "spawn", "join", "fold", "sleep", "wait_for"])
+def test_a_call_without_await_is_loud(ftqueue_fake, caplog, call, defaults):
+    app = ftqueue.App(defaults=defaults)
+    arguments = {"join": (), "sleep": (1,), "fold": ("a", [], 0, max)}.get(call, ("a", int))
+
+    @app.task
+    async def task(job):
+        getattr(job, f"{call}_async")(*arguments)
+        await job.step_async("later", int)
+
+    task.send()
+    ftqueue_fake.run(app, raise_errors=False)
+    # Python's own warning must not come during another test.
+    gc.collect()
+    [job] = ftqueue_fake.sent(task)
+    assert job.state == ("dead" if defaults else "done")
+    assert f"job.{call}_async lacks `await`" in (job.last_error if defaults else caplog.text)
+
+
+def test_asyncio_can_await_a_call_for_its_job(ftqueue_fake):
+    app = ftqueue.App(defaults="0.6")
+
+    @app.task
+    async def task(job):
+        assert inspect.iscoroutinefunction(job.step_async) and inspect.iscoroutinefunction(ftqueue.Job.step_async)
+        last = job.step_async("c", int)
+        await asyncio.create_task(job.step_async("a", int))
+        await asyncio.wait_for(functools.partial(job.step_async, "b")(int), 60)
+        await last
+
+    task.send()
+    ftqueue_fake.run(app)
+    assert [job.state for job in ftqueue_fake.sent(task)] == ["done"]
 
 
 def test_a_reject_stands_although_a_step_follows_in_finally(ftqueue_fake):

@@ -18,8 +18,10 @@ log = logging.getLogger("ftqueue")
 
 def leave(job: Job, error: BaseException | None) -> bool:
     """The function has ended. Returns whether its error is only a wait, which hooks must not see."""
-    # Both refer to the job. Without them, it is freed at once.
+    # These refer to the job. Without them, it is freed at once.
     flow, job._flow, job._new_flow = cast(Parent | None, job._flow), None, None
+    if job._coroutines:
+        job._coroutines = ()
     if not flow:
         return False
     flow.saver.quiet()
@@ -56,11 +58,18 @@ def gather(job: Job, batch: Batch, arguments: dict[str, Any]) -> Steps[None]:
 
 
 def is_in_flow(job: Job) -> bool:
-    return bool(job._flow or job.item.saved or job.item.child)
+    return bool(job._flow or job._coroutines or job.item.saved or job.item.child)
 
 
 def conclude(task: Task[Any], job: Job, value: object) -> Steps[None]:
     """The function has returned this value."""
+    for call in job._unawaited():
+        why = f"a call of job.{call.__name__} lacks `await`, so it did nothing"
+        if task._app._declared.has_new_defaults:
+            # Otherwise Python would warn too, whenever the traceback is freed.
+            call.close()
+            raise FlowError(why)
+        log.error("%r: %s", job, why)
     version = 0
     # A dead letter brings its checkpoint to a handler that has other code.
     if job._flow or (job.item.saved and not job.item.source):

@@ -1,6 +1,9 @@
 """The methods of `Job` that save: progress, steps, waits and children."""
 
-from collections.abc import Awaitable, Callable
+import functools
+import inspect
+import types
+from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, Literal, ParamSpec, TypeVar, Unpack, cast, overload
 
 from .._plain.steps import Steps, run, run_async
@@ -11,6 +14,7 @@ from .values import Inputs, Joined, SpawnOptions
 P = ParamSpec("P")
 R = TypeVar("R")
 T = TypeVar("T")
+F = TypeVar("F", bound=Callable[..., object])
 
 
 def _whole(done: float, total: float) -> Progress | None:
@@ -25,10 +29,28 @@ def _whole(done: float, total: float) -> Progress | None:
     return Progress(*(min(max(count, 0), (1 << 64) - 1) for count in counts))
 
 
+class _Noted(functools.partial[Any]):
+    """An async method whose coroutines the job notes. Unlike a wrapper, a partial still counts as a coroutine function."""
+
+    def __get__(self, job: object, owner: object = None) -> Any:
+        return self.func if job is None else types.MethodType(self, job)
+
+    def __call__(self, job: "FlowMethods", /, *args: Any, **kwargs: Any) -> Any:
+        coroutine = self.func(job, *args, **kwargs)
+        if job._new_flow:
+            job._coroutines = [*job._unawaited(), coroutine]
+        return coroutine
+
+
+def _needs_await(method: F) -> F:
+    return cast(F, functools.update_wrapper(_Noted(method), method))
+
+
 class FlowMethods:
     # Most jobs are in no flow, and never set these.
     _flow: FlowCalls | None = None
     _new_flow: Callable[[], FlowCalls] | None = None
+    _coroutines: Sequence[Any] = ()
     signal_sender = ""
     """The caller whose signal `wait_for` has last returned; empty without a callers file."""
 
@@ -57,6 +79,7 @@ class FlowMethods:
     @overload
     async def step_async(self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T: ...
 
+    @_needs_await
     async def step_async(self, name: str, function: Callable[..., object], /, *args: Any, **kwargs: Any) -> Any:
         """`step` for asyncio. The function can be async or plain."""
         return await self._calls().step_async(name, function, lambda: function(*args, **kwargs))
@@ -93,6 +116,7 @@ class FlowMethods:
     @overload
     async def wait_for_async(self, name: str, timeout: Seconds | None = None, *, expect: object) -> Any: ...
 
+    @_needs_await
     async def wait_for_async(self, name: str, timeout: Seconds | None = None, *, expect: Any = Any) -> Any:
         """`wait_for` for asyncio."""
         return await run_async(self._calls().wait_for(name, timeout, expect))
@@ -101,6 +125,7 @@ class FlowMethods:
         """Waits for up to 366 days without a worker. It raises `Waiting`, as `wait_for` does."""
         run(self._calls().sleep(time))
 
+    @_needs_await
     async def sleep_async(self, time: Seconds) -> None:
         """`sleep` for asyncio."""
         await run_async(self._calls().sleep(time))
@@ -133,6 +158,7 @@ class FlowMethods:
         self, name: str, task: Spawnable, inputs: Inputs, **options: Unpack[SpawnOptions]
     ) -> None: ...
 
+    @_needs_await
     async def spawn_async(self, name: str, task: Any, inputs: Any = None, **options: Unpack[SpawnOptions]) -> Any:
         """`spawn` for asyncio."""
         return await run_async(self._spawn(name, task, inputs, options))
@@ -168,6 +194,7 @@ class FlowMethods:
     @overload
     async def join_async(self, *spawns: Spawned[R], allow_failures: bool) -> Joined[R | None]: ...
 
+    @_needs_await
     async def join_async(self, *spawns: Spawned[Any], allow_failures: bool = False) -> Joined:
         """`join` for asyncio."""
         return await run_async(self._calls().join(allow_failures, spawns))
@@ -241,6 +268,7 @@ class FlowMethods:
         **options: Unpack[SpawnOptions],
     ) -> T: ...
 
+    @_needs_await
     async def fold_async(
         self,
         name: str,
@@ -263,6 +291,9 @@ class FlowMethods:
     def _fold(self, name: str, given: tuple[Any, ...], allow_failures: bool, options: SpawnOptions) -> Steps[Any]:
         task, inputs, initial, function = cast(Any, (None, *given[:3]) if given[3] is None else given)
         return self._calls().fold(name, task, inputs, initial, function, allow_failures, options)
+
+    def _unawaited(self) -> list[Any]:
+        return [it for it in self._coroutines if inspect.getcoroutinestate(it) == inspect.CORO_CREATED]
 
     def _calls(self) -> FlowCalls:
         if not self._new_flow:
