@@ -36,8 +36,8 @@ func (r JobRef) target() (id *uint64, key *string, err error) {
 	return nil, new(shortened(r.Key)), nil
 }
 
-// Cancel makes a job dead, and stops it if it runs. Its children go on. By key, it cancels all jobs with that key.
-// It reports whether there was a job to cancel.
+// Cancel makes a job dead, and stops it if it runs. Its children go on. By key, it cancels all live jobs with that key.
+// By ID, a dead job that has failed becomes cancelled too. It reports whether there was a job to cancel.
 func (c *Client) Cancel(ctx context.Context, job JobRef) (cancelled bool, err error) {
 	_, key, err := job.target()
 	scope := c.scopeOf(job)
@@ -81,7 +81,8 @@ type FlowChange struct {
 	Skipped uint64
 }
 
-// CancelFlow cancels a job and its descendants, also those that start meanwhile. By key, it cancels all jobs with that key.
+// CancelFlow cancels a job and its descendants, also those that start meanwhile. By key, it cancels all live jobs with that key.
+// A dead job that has failed becomes cancelled too; by key, only if none is live. Dead descendants stay as they are.
 // It needs FTQueue 0.6.0, and the permission manage on each queue of the flow. It fails with [ErrNotFound] if there is no such job.
 func (c *Client) CancelFlow(ctx context.Context, job JobRef) (sum FlowChange, err error) {
 	scopes, err := c.scopesToChange(ctx, job, false)
@@ -107,7 +108,7 @@ func (c *Client) retryFlow(ctx context.Context, job JobRef, scope string, sum *F
 		filter.SourceIDs = []uint64{job.ID}
 	}
 	f := finder{spec: spec{defaults: NewJob{Queue: job.Queue}}, ctx: ctx, client: c}
-	letter := f.locateLetter(filter, within(scope))
+	letter := f.currentLetter(filter, scope)
 	if letter == nil {
 		return cmp.Or(f.err, err)
 	}

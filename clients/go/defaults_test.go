@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"iter"
 	"strings"
 	"sync/atomic"
@@ -191,6 +192,28 @@ func TestDefaultsCreateADeadLetterQueueAndFindTheLetterOfTheRightTask(t *testing
 		s.equal([]any{must(doubles.ResultByKey(s.ctx, s.client, "7")), must(squares.StatusByKey(s.ctx, s.client, "7")).State}, []any{8, "dead"})
 		s.equal(must(s.client.API.GetQueue(s.ctx, api.GetQueueRequest{Queue: letters})).Queue.Ready, uint64(1))
 	})
+}
+
+func TestADeadJobIsOutdatedOnceALaterOneWithItsKeyHasSucceeded(t *testing.T) {
+	for _, hasLetters := range []bool{false, true} {
+		t.Run(fmt.Sprint(hasLetters), func(t *testing.T) {
+			onBoth(t, func(old *site) {
+				s := old.switched()
+				if hasLetters {
+					s.worker.SetQueue(api.SetQueueRequest{Queue: s.queue, Policy: &api.Policy{DeadQueue: new(s.queue + ".dead")}})
+				}
+				squares := s.task("square", square)
+				after := func(n int) string {
+					s.send(squares, n, seven)
+					s.drain()
+					return must(squares.StatusByKey(s.ctx, s.client, "7")).State
+				}
+				s.equal([]string{after(-1), after(-2), after(3)}, []string{"dead", "dead", "gone"})
+				s.is(failure(s.client.RetryFlow(s.ctx, squares.ByKey("7"))), ftqueue.ErrNotFound)
+				s.equal(after(-4), "dead")
+			})
+		})
+	}
 }
 
 type rowsOfOutbox struct{ rows [][4]string }

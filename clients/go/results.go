@@ -261,9 +261,18 @@ func (f *finder) unlessOutdated(dead *api.Item, scope string) *api.Item {
 
 // letter returns a dead letter as a dead job of its own queue.
 func (f *finder) letter(filter api.ItemFilter, scope string) *api.Item {
-	item := f.locateLetter(filter, within(scope))
+	item := f.currentLetter(filter, scope)
 	if item != nil {
 		item.Queue, item.ID, item.Attempts, item.State = f.defaults.Queue, value(item.Source).ID, value(item.Source).Attempts, api.StateDead
+	}
+	return item
+}
+
+// currentLetter leaves out a letter that a later job has superseded. Filters still find that, but its key and scope do not.
+func (f *finder) currentLetter(filter api.ItemFilter, scope string) *api.Item {
+	item := f.locateLetter(filter, within(scope))
+	if item != nil && filter.Key != "" && scope != "" && f.get(api.GetItemRequest{Queue: item.Queue, Key: &item.Key, KeyScope: scope}) == nil {
+		return nil
 	}
 	return item
 }

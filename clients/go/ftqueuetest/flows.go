@@ -84,10 +84,18 @@ func (f *Fake) withRef(queue string, id *uint64, key *string, scope string) ([]*
 	if err := demand(id != nil || value(key) != "", "id", "or key must be set"); err != nil {
 		return nil, err
 	}
-	if _, err := f.get(&api.GetItemRequest{Queue: queue, ID: id, Key: key, KeyScope: scope}); err != nil {
+	if err := f.mustExist(queue); err != nil {
 		return nil, err
 	}
-	return filter(f.queues[queue].jobs, func(j *job) bool { return j.ID == value(id) || (key != nil && j.hasKey(*key, scope)) }), nil
+	all := filter(f.queues[queue].jobs, func(j *job) bool { return j.ID == value(id) || (key != nil && j.hasKey(*key, scope)) })
+	// A superseded job also hides the older ones in its state.
+	named := filter(all, func(j *job) bool {
+		return scope == "" || !slices.ContainsFunc(all, func(o *job) bool { return o.isSuperseded && o.State == j.State && o.ID >= j.ID })
+	})
+	if len(named) == 0 {
+		return nil, refusal("not_found", "ITEM_NOT_FOUND", "the queue has no such job")
+	}
+	return named, nil
 }
 
 func (f *Fake) signal(r *api.SendSignalRequest) (*api.SendSignalResponse, error) {
@@ -157,7 +165,12 @@ func (f *Fake) changeFlow(r *api.ChangeFlowRequest) (*api.ChangeFlowResponse, er
 		named, own, theirs = named[len(named)-1:], api.ActionRetry, api.ActionRetry
 	}
 	response := new(api.ChangeFlowResponse)
+	hasLive := slices.ContainsFunc(named, func(j *job) bool { return j.State != api.StateDead })
 	skips := func(j *job, action api.Action) bool {
+		// Of the dead jobs, a cancel changes only the newest root, and only if no root is live.
+		if action == api.ActionCancel {
+			return j.State == api.StateDead && (hasLive || j != named[len(named)-1])
+		}
 		isSkipped := action == api.ActionRetry && j.State == api.StateDead && f.isDuplicate(j, nil)
 		if isSkipped {
 			response.Skipped++
@@ -165,7 +178,8 @@ func (f *Fake) changeFlow(r *api.ChangeFlowRequest) (*api.ChangeFlowResponse, er
 		return isSkipped
 	}
 	for _, j := range named {
-		if skips(j, own) {
+		keepsRoot := skips(j, own)
+		if keepsRoot && own == api.ActionRetry {
 			continue
 		}
 		if r.Action == api.FlowActionRestart {
@@ -188,7 +202,7 @@ func (f *Fake) changeFlow(r *api.ChangeFlowRequest) (*api.ChangeFlowResponse, er
 			j.Saved, j.children, j.results, j.allowsSiblings = &api.Saved{Version: j.Saved.Version}, api.Children{}, nil, false
 			j.hasWaited = false
 		}
-		if f.act(j, own, true) {
+		if !keepsRoot && f.act(j, own, true) {
 			response.Jobs++
 		}
 	}

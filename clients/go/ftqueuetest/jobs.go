@@ -23,6 +23,8 @@ type job struct {
 	results  []api.ChildResult
 	// hasRun is whether it was delivered since it joined its queue. An outdated job was replaced while it ran.
 	hasRun, isOutdated, allowsSiblings, hasFailed, needsHandler bool
+	// Whether a later job with its key and scope has succeeded.
+	isSuperseded bool
 	// Whether its next or present delivery follows a wait, and which paces its latest one has counted in.
 	wakes      bool
 	spent      []string
@@ -262,6 +264,23 @@ func (f *Fake) ack(j *job) {
 		q.keep(j, f.now.Add(*q.Policy.KeepKeys))
 	}
 	f.remove(j, &j.family().Done)
+	if j.KeyScope != "" {
+		supersede(j, q, api.StateDead)
+		supersede(j, f.queues[*q.Policy.DeadQueue], api.StateReady)
+	}
+}
+
+func supersede(done *job, q *queue, state api.State) {
+	for _, j := range slices.Backward(value(q).jobs) {
+		if j.State == state && j.hasKey(done.Key, done.KeyScope) {
+			origin := api.Source{Queue: j.Queue, ID: j.ID}
+			if state == api.StateReady {
+				origin = value(j.Source)
+			}
+			j.isSuperseded = j.isSuperseded || (j.KeyScope == done.KeyScope && origin.Queue == done.Queue && origin.ID < done.ID)
+			return
+		}
+	}
 }
 
 // remove moves the job into another count of its family.
@@ -340,7 +359,7 @@ func (f *Fake) restart(j *job) {
 		j.expiry, j.ExpireTime = time.Time{}, time.Time{}
 	}
 	j.State, j.Attempts, j.cause, j.hasRun, j.isOutdated, j.hasFailed = api.StateReady, 0, api.CauseUnspecified, false, false, false
-	j.due, j.joined, j.place = f.now, f.now, f.nextPlace()
+	j.due, j.joined, j.place, j.isSuperseded = f.now, f.now, f.nextPlace(), false
 }
 
 func (f *Fake) moveDead(j *job, target *queue) {

@@ -112,6 +112,8 @@ func (f *Fake) act(j *job, action api.Action, isHandled bool) bool {
 		} else {
 			f.die(j, api.CauseCancelled, f.now, isHandled)
 		}
+	case action == api.ActionCancel && j.cause == api.CauseFailed:
+		j.LastError, j.cause, j.hasFailed = "cancelled", api.CauseCancelled, false
 	case action != api.ActionCancel && isDead:
 		if f.isOutdatedHandler(j) {
 			return false
@@ -132,15 +134,11 @@ func (f *Fake) act(j *job, action api.Action, isHandled bool) bool {
 }
 
 func (f *Fake) get(r *api.GetItemRequest) (*job, error) {
-	if err := f.mustExist(r.Queue); err != nil {
+	named, err := f.withRef(r.Queue, r.ID, r.Key, r.KeyScope)
+	if err != nil {
 		return nil, err
 	}
-	for _, j := range slices.Backward(f.queues[r.Queue].jobs) {
-		if (r.ID != nil && j.ID == *r.ID) || (r.Key != nil && j.hasKey(*r.Key, r.KeyScope)) {
-			return j, nil
-		}
-	}
-	return nil, refusal("not_found", "ITEM_NOT_FOUND", "the queue has no such job")
+	return named[len(named)-1], nil
 }
 
 func (f *Fake) getKey(r *api.GetKeyRequest) (*api.GetKeyResponse, error) {

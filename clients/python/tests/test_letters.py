@@ -58,3 +58,24 @@ def test_a_task_retries_its_dead_letter(client):
     assert [item.task for item in client.list_items("default")] == ["mail", "sms"]
     with pytest.raises(ftqueue.NotFound):
         sms.retry(second)
+
+
+@pytest.mark.parametrize("dead_queue", ["", "failed"])
+def test_a_dead_job_is_outdated_once_a_later_one_with_its_key_has_succeeded(fake_or_shared, dead_queue):
+    app = ftqueue.App(defaults="0.6")
+    app.queue("default", dead_queue=dead_queue)
+
+    @app.task(key="7")
+    def mail(job, fails):
+        if fails:
+            raise ftqueue.Reject("no")
+
+    def after(fails):
+        mail.send(fails)
+        fake_or_shared.run(app, raise_errors=False)
+        return mail.status(key="7").state
+
+    assert [after(True), after(True), after(False)] == ["dead", "dead", "gone"]
+    with pytest.raises(ftqueue.NotFound):
+        mail.retry(key="7")
+    assert after(True) == "dead"

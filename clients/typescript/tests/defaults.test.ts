@@ -114,6 +114,21 @@ onBoth("the dead-letter queue is created, and a key finds only the dead letter o
   assert.equal((await app.client.call("GetQueue", { queue: `${one.queue}.dead` })).queue.ready, 2n);
 });
 
+for (const hasLetters of [false, true]) {
+  onBoth(`a dead ${hasLetters ? "letter" : "job"} is outdated once a later job with its key has succeeded`, async (app, run) => {
+    const mail = app.task("mail", ({ fails }: { fails: boolean }) => fails && Promise.reject(new Reject("no")), SEVEN);
+    if (hasLetters) app.queue(mail.queue, { deadQueue: `${mail.queue}.dead` });
+    const after = async (fails: boolean) => {
+      await mail.send({ fails });
+      await run();
+      return (await mail.status(SEVEN)).state;
+    };
+    assert.deepEqual([await after(true), await after(true), await after(false)], ["dead", "dead", "gone"]);
+    await assert.rejects(mail.retry(SEVEN), { code: "NOT_FOUND" });
+    assert.equal(await after(true), "dead");
+  });
+}
+
 onBoth("follow-ups, children, batches, schedules and events have scopes", async (app, run) => {
   const queue = `${app.task("none").queue}.idle`;
   const idle = (name: string) => app.task<object>(name, { queue, key: "7" });

@@ -92,6 +92,10 @@ def job(id: int, queue: str = Q, /, **fields: Any) -> Call:
     return Call("GetItem", {"queue": queue, "id": id}, {"item": fields})
 
 
+def by_key(which: dict[str, str], queue: str = Q, /, **fields: Any) -> Call:
+    return Call("GetItem", {"queue": queue, **which}, {"item": fields})
+
+
 def gone(id: int) -> Call:
     return expect(job(id), Refused("ITEM_NOT_FOUND"))
 

@@ -2,10 +2,10 @@
 
 import type { Caller } from "../client/client.js";
 import { CallError, is } from "../client/errors.js";
-import type { ChangeFlowRequest } from "../generated/api.js";
+import type { ChangeFlowRequest, ItemFilterInput } from "../generated/api.js";
 import { chunks, sharesKey } from "./items.js";
-import { findLetter, inScope, type Target } from "./results.js";
-import { cancelFlow, pages, retryFlow } from "./tree.js";
+import { currentLetter, type Target } from "./results.js";
+import { cancelFlow, pages, retryFlow, STATES } from "./tree.js";
 
 /** Returns how many jobs have changed, with the descendants. */
 export async function changeFlow(client: Caller, target: Target, action: ChangeFlowRequest["action"]): Promise<number> {
@@ -37,7 +37,7 @@ export async function retry(client: Caller, target: Target): Promise<number> {
     if (!is(error, "NOT_FOUND")) throw error;
     const { queue, id, key, keyScope } = target;
     const wanted = { sourceQueue: queue, sourceIds: id === undefined ? [] : [id], key };
-    const letter = await findLetter(client, wanted, inScope(keyScope));
+    const letter = await currentLetter(client, wanted, keyScope);
     if (!letter) throw error;
     if (letter.state !== "STATE_READY") return 0;
     const { moved, skipped } = await client.call("MoveItemsById", { queue: letter.queue, ids: [letter.id] });
@@ -50,16 +50,20 @@ export async function retry(client: Caller, target: Target): Promise<number> {
 export async function cancelOnly(client: Caller, target: Target): Promise<number> {
   await client.call("GetItem", target);
   let changed = 0;
-  for (const ids of chunks(await idsOf(client, target), 1000)) {
+  for (const ids of chunks(await idsOf(client, target, [...STATES.live]), 1000)) {
     changed += (await client.call("ChangeItems", { queue: target.queue, action: "ACTION_CANCEL", ids })).changed;
   }
   return changed;
 }
 
-async function idsOf(client: Caller, { queue, id, key, keyScope }: Target): Promise<bigint[]> {
+async function idsOf(
+  client: Caller,
+  { queue, id, key, keyScope }: Target,
+  states?: ItemFilterInput["states"],
+): Promise<bigint[]> {
   if (id !== undefined) return [id];
   const ids: bigint[] = [];
-  const find = (pageToken: string) => client.call("FindItems", { queue, filter: { key }, idsOnly: !keyScope, pageToken });
+  const find = (pageToken: string) => client.call("FindItems", { queue, filter: { key, states }, idsOnly: !keyScope, pageToken });
   for await (const page of pages(find)) {
     ids.push(...(keyScope ? page.items.flatMap((item) => (sharesKey(keyScope, item.keyScope) ? item.id : [])) : page.ids));
   }

@@ -220,13 +220,22 @@ export class Results {
   }
 
   async #deadLetter(wanted: ItemFilterInput, keyScope?: string): Promise<Item | undefined> {
-    const letter = await findLetter(this.client, { ...wanted, sourceQueue: this.queue }, inScope(keyScope), this.lookup.signal);
+    const letter = await currentLetter(this.client, { ...wanted, sourceQueue: this.queue }, keyScope, this.lookup.signal);
     return letter && { ...letter, ...letter.source, state: "STATE_DEAD" };
   }
 }
 
-export function inScope(keyScope?: string): (item: Item) => boolean {
-  return (item) => sharesKey(keyScope, item.keyScope);
+/** Leaves out a letter that a later job has superseded. Filters still find that, but its key and scope do not. */
+export async function currentLetter(
+  client: Caller,
+  filter: ItemFilterInput & { sourceQueue: string },
+  keyScope?: string,
+  signal?: AbortSignal,
+): Promise<Item | undefined> {
+  const letter = await findLetter(client, filter, (item) => sharesKey(keyScope, item.keyScope), signal);
+  if (!letter || !filter.key || !keyScope) return letter;
+  const asked = client.call("GetItem", { queue: letter.queue, key: letter.key, keyScope }, { signal });
+  return (await asked.catch(ignore("NOT_FOUND"))) && letter;
 }
 
 /** The newest dead letter that matches, if the caller may read its queue. */

@@ -7,7 +7,7 @@ import { chunks } from "./items.js";
 import { counts, type Status } from "./results.js";
 
 const PAGE = 1000;
-const STATES = { live: ["STATE_READY", "STATE_LEASED", "STATE_DELAYED"], dead: ["STATE_DEAD"] } as const;
+export const STATES = { live: ["STATE_READY", "STATE_LEASED", "STATE_DELAYED"], dead: ["STATE_DEAD"] } as const;
 
 /** Downwards, because a dead parent starts no more children. */
 export async function cancelFlow(client: Caller, root: JobId): Promise<number> {

@@ -74,12 +74,14 @@ export function changeFlow(store: Store, request: api.ChangeFlowRequest): object
   const { action } = request;
   demand(action, "action", "must be an action, such as ACTION_CANCEL");
   const total = { jobs: 0, descendants: 0, gone: 0, skipped: 0 };
-  for (const root of named(store, request).slice(action === "ACTION_CANCEL" ? 0 : -1)) {
+  const roots = named(store, request);
+  const onlyDead = roots.every(isDead) ? roots.at(-1) : undefined;
+  for (const root of roots.slice(action === "ACTION_CANCEL" ? 0 : -1)) {
     const below = descendants(store, root);
     if (action === "ACTION_CANCEL") {
-      total.jobs += Number(act(store, root, action));
+      if (!isDead(root) || root === onlyDead) total.jobs += Number(act(store, root, action));
       // Only the job itself gets a failure handler.
-      total.descendants += below.filter((job) => act(store, job, action, false)).length;
+      total.descendants += below.filter((job) => !isDead(job) && act(store, job, action, false)).length;
     } else if (isDead(root) && isDuplicate(store, root)) {
       total.skipped++;
     } else if (action === "ACTION_RETRY") {
@@ -121,9 +123,12 @@ function descendants(store: Store, root: Stored): Stored[] {
 /** The jobs with this id or key, the oldest first. Throws if there is none. */
 export function named(store: Store, { queue, id, key, keyScope }: api.GetItemRequest): Stored[] {
   demand(id || key, "id", "or key must be set");
-  const jobs = [...store.existing(queue).jobs].filter(({ item }) =>
+  const all = [...store.existing(queue).jobs].filter(({ item }) =>
     key ? item.key === key && sharesKey(keyScope, item.keyScope) : item.id === id,
   );
+  // A superseded job also hides the older ones in its state.
+  const hidden = new Map(all.filter((it) => keyScope && it.isSuperseded).map(({ item }) => [item.state, item.id]));
+  const jobs = all.filter(({ item }) => item.id > (hidden.get(item.state) ?? 0n));
   if (!jobs.length) throw new CallError("the queue has no such job", "NOT_FOUND", "ITEM_NOT_FOUND", "executed");
   return jobs;
 }

@@ -16,6 +16,8 @@ export interface Stored {
   hasRun?: boolean;
   /** A job with `replace` has come while it ran, so it gets no further attempt. */
   isOutdated?: boolean;
+  /** A later job with its key and scope has succeeded. */
+  isSuperseded?: boolean;
   /** When it died, while it is dead. */
   died?: number;
   /** Why it died. A dead letter keeps that. */

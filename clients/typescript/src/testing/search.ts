@@ -68,8 +68,12 @@ export function act(store: Store, job: Stored, action: api.ChangeItemsRequest["a
   if (action === "ACTION_REMOVE") {
     store.remove(job);
   } else if (action === "ACTION_CANCEL") {
-    if (isDead(job)) return false;
+    if (isDead(job) && job.cause !== "CAUSE_FAILED") return false;
     job.item.lastError = "cancelled";
+    if (isDead(job)) {
+      job.cause = "CAUSE_CANCELLED";
+      return true;
+    }
     store.kill(job, "CAUSE_CANCELLED", store.now, isHandled && !job.isOutdated);
     if (job.isOutdated) store.remove(job, "skipped");
   } else if (isDead(job)) {

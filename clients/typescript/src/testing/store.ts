@@ -150,6 +150,16 @@ export class Store {
     const queue = this.#endLease(job);
     if (queue.policy.keepKeys && !queue.policy.keyWindow) queue.keep(job.item, this.now + queue.policy.keepKeys);
     this.remove(job, "done");
+    if (!job.item.keyScope) return;
+    this.#supersede(job.item, queue.name, "STATE_DEAD");
+    this.#supersede(job.item, queue.policy.deadQueue, "STATE_READY");
+  }
+
+  #supersede({ queue, id, key, keyScope }: api.Item, place: string, state: api.Item["state"]): void {
+    const isSame = ({ item }: Stored) => item.state === state && item.key === key && sharesKey(keyScope, item.keyScope);
+    const newest = [...(this.queues.get(place)?.jobs ?? [])].findLast(isSame);
+    const origin = state === "STATE_DEAD" ? newest?.item : newest?.item.source;
+    if (newest && newest.item.keyScope === keyScope && origin?.queue === queue && origin.id < id) newest.isSuperseded = true;
   }
 
   release(job: Stored, { error = "", delay, untried, dead, snooze, notBegun }: api.ReleaseRequest): void {
@@ -202,7 +212,14 @@ export class Store {
       [job.expiry, job.item.expireTime] = [Infinity, undefined];
     }
     Object.assign(job.item, { state: "STATE_READY", attempts: 0 });
-    Object.assign(job, { died: undefined, cause: undefined, hasRun: false, isOutdated: false, isWoken: false });
+    Object.assign(job, {
+      died: undefined,
+      cause: undefined,
+      hasRun: false,
+      isOutdated: false,
+      isSuperseded: false,
+      isWoken: false,
+    });
     [job.due, job.place] = [this.now, [this.now, ++this.#lastPlace]];
   }
 

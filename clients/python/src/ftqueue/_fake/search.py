@@ -92,6 +92,8 @@ def change(
             store.kill(entry, "cancelled")
             if entry.is_outdated:
                 store.remove(entry, is_replaced=True)
+        elif action == "cancel" and entry.cause == "failed":
+            entry.item.last_error = entry.cause = "cancelled"
         elif action != "cancel" and entry.status == "dead" and not entry.is_outdated_handler:
             entry.item.attempts, entry.expiry, entry.cause = 0, math.inf, ""
             entry.item.ClearField("expire_time")

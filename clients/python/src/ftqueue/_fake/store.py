@@ -28,6 +28,7 @@ class Entry:
     Attributes:
         status: `waiting`, `leased` or `dead` in a queue. Otherwise `done`, `moved` as a dead letter, `removed` or `skipped`.
         is_outdated: A job with `replace` has come while it ran, so it gets no further attempt.
+        is_superseded: A later job with its key and scope has succeeded.
         deadline: When its wait for a signal times out.
         is_woken: Its next or present delivery follows a wait.
         has_waited: It has waited for children, a signal or a time.
@@ -50,6 +51,7 @@ class Entry:
     died: float = 0
     cause: str = ""
     is_outdated: bool = False
+    is_superseded: bool = False
     parent: "Entry | None" = None
     children: "list[Entry]" = dataclasses.field(default_factory=list)
     results: list[bytes] = dataclasses.field(default_factory=list)
@@ -145,11 +147,10 @@ class Store:
     def named(self, queue: str, id: int, key: str = "", scope: str = "") -> list[Entry]:
         """The jobs with this key, or else the one with this id. Raises `NotFound` if there is none."""
         self.existing(queue)
-        if (
-            found := self.with_key(queue, key, scope)
-            if key
-            else [it for it in self.of_queue(queue) if it.item.id == id]
-        ):
+        found = self.with_key(queue, key, scope) if key else [it for it in self.of_queue(queue) if it.item.id == id]
+        # A superseded job also hides the older ones in its state.
+        hidden = {it.status: it.item.id for it in found if scope and it.is_superseded}
+        if found := [it for it in found if it.item.id > hidden.get(it.status, 0)]:
             return found
         raise NotFound("there is no such item", code="NOT_FOUND", reason="ITEM_NOT_FOUND", outcome="executed")
 
@@ -332,6 +333,15 @@ class Store:
         queue.used = self.now
         if entry.item.key and not queue.policy.key_window.seconds:
             queue.keep(entry.item, self.now + queue.policy.keep_keys.seconds)
+        if entry.item.key_scope:
+            self._supersede(entry.item, queue.policy.dead_queue)
+
+    def _supersede(self, done: pb.Item, letters: str) -> None:
+        for queue, status in (done.queue, "dead"), (letters, "waiting"):
+            for newest in [it for it in self.with_key(queue, done.key, done.key_scope) if it.status == status][-1:]:
+                origin = newest.item if status == "dead" else newest.item.source
+                is_earlier = origin.queue == done.queue and origin.id < done.id
+                newest.is_superseded |= is_earlier and newest.item.key_scope == done.key_scope
 
     def release(self, entry: Entry, request: pb.ReleaseRequest) -> None:
         item, queue = entry.item, self.queues[entry.item.queue]
@@ -369,7 +379,7 @@ class Store:
 
     def make_ready(self, entry: Entry) -> None:
         """At the end of its queue or group."""
-        entry.status, entry.deliveries, entry.is_outdated = "waiting", 0, False
+        entry.status, entry.deliveries, entry.is_outdated, entry.is_superseded = "waiting", 0, False, False
         entry.due, entry.place = self.now, (self.now, next(self._places))
 
     def kill(self, entry: Entry, cause: str) -> None:

@@ -34,7 +34,7 @@ def change_items(session: Session, queue: str, change: Change, which: Filter | I
 
     Args:
         change: `retry` makes dead items ready. `retry_now` makes delayed ones ready too. `cancel` makes items dead,
-            and their workers stop them. `remove` removes them.
+            and their workers stop them. It also marks dead items that have failed as cancelled. `remove` removes them.
     """
     if change not in get_args(Change):
         raise ValueError(f"change must be one of {', '.join(get_args(Change))}, not {change!r}")
