@@ -105,7 +105,13 @@ async fn flow_task(job: &Flow, arguments: Arguments) -> Result<Value, Release> {
         }
         "stages" => {
             job.step("first", async { Ok(hold(job).await?) }).await?;
-            job.step("second", async { Ok(Value::Null) }).await?
+            match job.step("second", async { Ok(Value::Null) }).await {
+                Ok(value) => value,
+                Err(error) => {
+                    note("undo", job)?;
+                    return Err(error.dead());
+                }
+            }
         }
         "square" => json!(n * n),
         "grow" => {

@@ -54,7 +54,7 @@ impl Flow {
     /// It can still run twice, if the worker dies before the save.
     ///
     /// A finished step makes this attempt the first. If the worker is stopping, a job that has finished one begins no further
-    /// step, and goes to another worker at no cost. Neither holds in a queue with a single attempt.
+    /// step: its function is dropped there, and it goes to another worker at no cost. Neither holds in a queue with a single attempt.
     ///
     /// # Errors
     /// That of `work`, or one that ends the run. After an error of `work`, the only call allowed is this step again.
@@ -143,6 +143,7 @@ impl Flow {
                 Ok(ending) => return Ok(ending),
                 Err(error) => error,
             },
+            () = run.leaves.notified() => Release::not_begun(),
             never = async { Box::pin(run.saver.report_progress()).await } => never,
         };
         Box::pin(run.judge(error)).await

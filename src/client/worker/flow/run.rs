@@ -1,5 +1,6 @@
 //! One run of a job's function. How it ends is noted here, so the function cannot hide that by ignoring an error.
 
+use std::future::pending;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{self, Arc, PoisonError};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -7,7 +8,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use tokio::sync::{Mutex, MutexGuard};
+use tokio::sync::{Mutex, MutexGuard, Notify};
 
 use super::code;
 use super::log::{Call, Entry, Log, Unfit, changed};
@@ -27,6 +28,8 @@ pub(super) struct Run {
     /// Locked during a call.
     log: Mutex<Log>,
     pub(super) attempt: Arc<Attempt>,
+    /// Tells that the function must be dropped.
+    pub(super) leaves: Notify,
     replays: AtomicBool,
     began: Instant,
     notes: sync::Mutex<Notes>,
@@ -60,6 +63,7 @@ impl Run {
         Self {
             saver,
             attempt,
+            leaves: Notify::new(),
             replays: (log.replays() && job.source().is_none()).into(),
             began: Instant::now(),
             log: log.into(),
@@ -248,7 +252,10 @@ impl Turn<'_> {
         let expires_soon = saver.expiry.is_some_and(|it| it < SystemTime::now() + HAND_OVER);
         if is_stopping && saver.can_run_twice && !expires_soon && self.log.has_finished_step() {
             // It would otherwise wait for a second delivery of its rate.
-            return Err(self.run.stop(Release::not_begun().into()));
+            self.run.stop(Release::not_begun().into());
+            // The function could take an error for that of the step, and undo its earlier steps.
+            self.run.leaves.notify_one();
+            return pending().await;
         }
         // Otherwise the step would run again and again until its value fits.
         let Some(length) = self.log.lacked.take() else { return Ok(()) };
