@@ -1594,7 +1594,8 @@ type GetItemRequest struct {
 	Key *string `wire:"3"`
 	// Whether bodies that are UTF-8 come in the field text, instead of body.
 	AsText bool `wire:"4"`
-	// With key: jobs of other scopes are left out. See NewItem.key_scope.
+	// With key: jobs of other scopes are left out. So are dead jobs and dead letters once a later job of this scope has
+	// succeeded with the key. See NewItem.key_scope.
 	KeyScope string `wire:"5"`
 }
 
@@ -1732,7 +1733,7 @@ const (
 	// The same, and delayed items become ready at once. Those keep their count of attempts.
 	ActionRetryNow Action = 2
 	// Items become dead, with the error "cancelled". Their leases no longer count. An integer of QPush can be cancelled only
-	// once it was handed out.
+	// once it was handed out. From 0.6.0 on, a dead item that has failed gets that error too, and no second failure handler.
 	ActionCancel Action = 3
 	// Items are removed.
 	ActionRemove Action = 4

@@ -240,7 +240,7 @@ async fn retry_dead(bulk: &Bulk<'_>, ids: &[u64]) -> io::Result<Exit> {
 The jobs become dead, with the error `cancelled`, so `ftqueue retry` can run them again. `ftqueue work` and the libraries' \
 workers notice within about 2 seconds. Other workers notice when they next renew the lease.
 
-An id can be that of a running or a waiting job. A filter finds running jobs, unless it has --state or --waiting. It asks first; a script \
+An id can be that of a running, waiting or failed job. A filter finds running jobs, unless it has --state or --waiting. It asks first; a script \
 must pass --yes. `ftqueue workers` shows which jobs run longest. A filter leaves out failure handlers, unless --task names them.
 
 --with-children takes ids, or --key for all jobs with that key, and then does not ask. With any other filter, it cancels the \
@@ -279,7 +279,7 @@ pub(super) async fn cancel(arguments: CancelArguments) -> io::Result<Exit> {
     let CancelArguments { queue, ids, waiting, with_children, consent, filter } = arguments;
     let bulk = queue.bulk(Change::Cancel);
     if filter.state() == Some(ItemState::Dead) {
-        tell("dead jobs cannot be cancelled: `ftqueue purge` removes them");
+        tell("a dead job can be cancelled only by its id: `ftqueue purge` removes many");
         return Ok(Exit::Usage);
     }
     hint_at_events(&bulk.caller, bulk.queue, &filter).await;
@@ -290,7 +290,7 @@ pub(super) async fn cancel(arguments: CancelArguments) -> io::Result<Exit> {
     if !ids.is_empty() {
         let named = Selection::from_iter(ids);
         let exit = bulk
-            .run(&named, named.ids().len() as u64, "the others never existed, were dead or finished already, or were cancelled by a call whose response was lost")
+            .run(&named, named.ids().len() as u64, "the others never existed, have finished or expired, are dead letters, or were cancelled already, perhaps by a call whose response was lost")
             .await?;
         if exit == Exit::Ok {
             flows::hint_at_children(&bulk, named.ids()).await;

@@ -105,6 +105,7 @@ fn overrides_scopes_delays_and_bursts_are_those_of_the_model() {
         "delay_ended_by_calendar",
         "expired_before_retry",
         "dead_left_out",
+        "failed_cancelled",
         "limit_exceeded",
         "letter_replaced",
         "overridden",
@@ -113,6 +114,7 @@ fn overrides_scopes_delays_and_bursts_are_those_of_the_model() {
         "served_in_burst",
         "stored_beside_other_scope",
         "stored_despite_kept_key",
+        "superseded",
     ];
     run_seeds(&[1, 100], 1, &expected, 2);
 }

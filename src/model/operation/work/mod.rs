@@ -367,7 +367,7 @@ pub enum By {
     Id(u64),
     /// It is the newest one with this key.
     Key(Box<str>),
-    /// The same among the items of one scope, and those of none.
+    /// The same among the items of one scope, and those of none. It finds no job that a later one has superseded.
     ScopedKey {
         /// The key.
         key: Box<str>,

@@ -151,6 +151,7 @@ impl Model {
                 for (place, id) in ids.iter().enumerate() {
                     let runs = self.queues[&queue].items.get(id).is_some_and(Known::runs);
                     let counts = self.at(queue).report_on(*id, report, clock);
+                    self.supersede_letters(queue);
                     self.pass_on_dead(queue);
                     lost |= u128::from(!counts) << place;
                     self.hit("reported_by_id", counts);
@@ -208,7 +209,7 @@ impl Model {
                 let line = self.line(queue)?;
                 let id = match by {
                     By::Id(id) => line.items.contains_key(id).then_some(*id),
-                    _ => line.with_key(by.key().unwrap()).pop(),
+                    _ => line.named(by.key().unwrap()),
                 };
                 JobReply::Items(vec![line.show(id.ok_or(Rejection::ItemNotFound)?, clock)], None)
             }
@@ -564,6 +565,7 @@ impl Model {
             lost |= u128::from(!counts) << place;
             if let Some((queue, _)) = holder.filter(|_| counts) {
                 self.note_use(queue);
+                self.supersede_letters(queue);
                 self.pass_on_dead(queue);
             }
         }

@@ -6,7 +6,7 @@ use ftqueue::testing::work::JobReply;
 use ftqueue::testing::{Level, QueueId, Rejection};
 
 use super::Model;
-use super::line::Known;
+use super::line::{Known, key_of};
 
 impl Model {
     /// What has just died of its attempts or of a release moves to its dead queue, if it can.
@@ -19,6 +19,16 @@ impl Model {
                 self.hit("dead_letter_held", true);
             } else {
                 self.send_letter(from, id);
+            }
+        }
+    }
+
+    /// The jobs that are just done supersede their dead letters.
+    pub(super) fn supersede_letters(&mut self, from: QueueId) {
+        for (id, options) in std::mem::take(&mut self.at(from).succeeded) {
+            let (name, line) = (self.queues[&from].name.to_string(), &self.queues[&from]);
+            if let Some(to) = line.texts.dead_queue.as_ref().and_then(|it| self.find(it)) {
+                self.at(to).supersede(id, key_of(&options).unwrap(), Some(&name));
             }
         }
     }

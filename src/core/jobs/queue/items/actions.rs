@@ -1,9 +1,11 @@
 //! What an operator does to one item: retries or restarts it, runs it now, or cancels it. Each says whether it changed the item.
 
-use super::item_record::{ItemState, Stop};
+use super::error::Error;
+use super::item_record::{ItemRecord, ItemState, Stop};
 use super::value::Value;
 use super::{Now, StoredQueue};
-use crate::model::operation::work::{Mailbox, State};
+use crate::model::operation::work::{Cause, Mailbox, State};
+use crate::model::types::Level;
 
 impl StoredQueue {
     /// An item's state and its last lease, which is 0 before the first.
@@ -23,6 +25,7 @@ impl StoredQueue {
                 record.hold_behind_stop();
                 if let Some(details) = &mut record.details {
                     (details.expires, details.has_expired) = (None, false);
+                    details.is_superseded = false;
                 }
             });
             if work.records.get(id).is_some_and(|it| it.state() == State::Dead) {
@@ -91,5 +94,15 @@ impl StoredQueue {
         self.give_record(id);
         self.record(id).is_some_and(|record| record.state() != State::Dead)
             && self.with_work(|work, ready| work.cancel(ready, id, now)).is_some()
+    }
+
+    /// A dead job that has failed counts as cancelled, so that no retry of the failed jobs revives it. It gets no second handler.
+    pub(in crate::core::jobs::queue) fn cancel_failed(&mut self, id: u64, now: Now) -> bool {
+        let has_failed =
+            |it: &ItemRecord| it.state() == State::Dead && it.cause() == Some(Cause::Failed);
+        let cancel = |record: &mut ItemRecord| record.error = Error::Cancelled;
+        now.level >= Level::SIGNALS
+            && self.record(id).is_some_and(|it| has_failed(&it))
+            && self.with_work(|work, ready| work.change(ready, id, cancel)).is_some()
     }
 }

@@ -32,6 +32,8 @@ pub(in crate::core::jobs::queue) struct Details {
     pub(in crate::core::jobs::queue) expires: Option<u64>,
     /// Whether the calendar has reached that time. The state does not keep the calendar.
     pub(in crate::core::jobs::queue) has_expired: bool,
+    /// Whether it has died, and a later job with its key and scope has then succeeded.
+    pub(in crate::core::jobs::queue) is_superseded: bool,
 }
 
 impl Details {
@@ -82,7 +84,8 @@ impl Details {
     /// Adds what the item's content does not have.
     pub(in crate::core::jobs::queue) fn add_to(&self, digest: &mut Digest) {
         digest.add_bytes(self.worker.as_deref().unwrap_or_default().as_bytes());
-        digest.add(u64::from(self.expires.is_some()) << 1 | u64::from(self.has_expired));
+        let flags = [self.is_superseded, self.expires.is_some(), self.has_expired];
+        digest.add(flags.into_iter().fold(0, |bits, flag| bits << 1 | u64::from(flag)));
         if let Some(past) = &self.past {
             let mut bytes = Vec::new();
             past.encode(&mut Writer::new(&mut bytes));

@@ -196,6 +196,14 @@ impl ItemRecord {
         self.details.as_ref().is_some_and(|details| details.has_expired)
     }
 
+    pub(in crate::core::jobs::queue) fn is_superseded(&self) -> bool {
+        self.details.as_ref().is_some_and(|details| details.is_superseded)
+    }
+
+    pub(in crate::core::jobs::queue) fn supersede(&mut self) {
+        self.details.iter_mut().for_each(|details| details.is_superseded = true);
+    }
+
     /// The name of the worker that got it last.
     pub(in crate::core::jobs::queue) fn worker(&self) -> Option<&Arc<str>> {
         self.details.as_ref()?.worker.as_ref()

@@ -105,9 +105,9 @@ impl Keys {
         self.last(key, Hold::Waits).or_else(|| keeps.then(|| self.last(key, Hold::Runs))?)
     }
 
-    /// The id of the newest item with this key.
-    pub(in crate::core::jobs::queue) fn newest(&self, key: &Key) -> Option<u64> {
-        HOLDS.into_iter().filter_map(|hold| self.last(key, hold)).max()
+    /// The id of the newest item with this key for each way to hold it.
+    pub(super) fn newest(&self, key: &Key) -> impl Iterator<Item = u64> {
+        HOLDS.into_iter().filter_map(|hold| self.last(key, hold))
     }
 
     /// The ids of the items that hold this key in this way. The newest comes first.

@@ -33,6 +33,7 @@ const HAS_WORKER: u8 = 128;
 /// No state has these bits.
 const PAST_FOLLOWS: u8 = STATE;
 const FLOW_FOLLOWS: u8 = STATE | 8;
+const IS_SUPERSEDED: u8 = STATE | 16;
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::core::jobs::queue) struct RecordTable {
@@ -236,6 +237,9 @@ fn encode(record: &ItemRecord) -> Vec<u8> {
     let length = if let Value::Content(content) = value { content.len() } else { 0 };
     let mut row = Vec::with_capacity(64 + length);
     let mut writer = Writer::new(&mut row);
+    if record.is_superseded() {
+        writer.u8(IS_SUPERSEDED);
+    }
     if let Some(flow) = record.flow() {
         writer.u8(FLOW_FOLLOWS);
         flow.encode(&mut writer);
@@ -266,6 +270,7 @@ fn encode(record: &ItemRecord) -> Vec<u8> {
 
 /// A row whose texts and value are still bytes.
 struct Row<'a> {
+    is_superseded: bool,
     flow: Option<Flow>,
     past: Option<Past>,
     flags: u8,
@@ -285,7 +290,11 @@ impl<'a> Row<'a> {
 
     fn read(row: &'a [u8]) -> Result<Self, Malformed> {
         let mut reader = Reader::new(row);
-        let (flow, first) = match reader.u8()? {
+        let (is_superseded, first) = match reader.u8()? {
+            IS_SUPERSEDED => (true, reader.u8()?),
+            first => (false, first),
+        };
+        let (flow, first) = match first {
             FLOW_FOLLOWS => (Some(Flow::decode(&mut reader)?), reader.u8()?),
             first => (None, first),
         };
@@ -315,6 +324,7 @@ impl<'a> Row<'a> {
         let length = if flags & HAS_WORKER == 0 { 0 } else { reader.count(usize::MAX)? };
         let worker = reader.take(length)?;
         Ok(Self {
+            is_superseded,
             flow,
             past,
             flags,
@@ -357,6 +367,7 @@ impl<'a> Row<'a> {
         if let Some(details) = &mut record.details {
             details.expires = details.expires.filter(|_| self.flags & EXPIRES != 0);
             details.has_expired = self.flags & HAS_EXPIRED != 0;
+            details.is_superseded = self.is_superseded;
         }
         if let Some(past) = self.past {
             record.set_past(past);

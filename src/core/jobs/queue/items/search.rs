@@ -73,7 +73,11 @@ impl StoredQueue {
     pub(in crate::core::jobs::queue) fn find(&self, by: &By, clock: u64) -> Option<Item> {
         let id = match by {
             By::Id(id) => *id,
-            _ => self.keys()?.newest(&Key::of(by)?)?,
+            By::Key(_) => self.keys()?.newest(&Key::of(by)?).max()?,
+            By::ScopedKey { .. } => {
+                let counts = |id: &u64| self.record(*id).is_some_and(|it| !it.is_superseded());
+                self.keys()?.newest(&Key::of(by)?).filter(counts).max()?
+            }
         };
         self.item(id, clock)
     }

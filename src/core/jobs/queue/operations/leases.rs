@@ -35,6 +35,7 @@ impl Queues {
                 lost |= 1 << first;
                 continue;
             };
+            let mut keys = Vec::new();
             // The leases of one queue that follow each other share one update of the totals.
             let counts = self.change(id, |queue, shared| {
                 let (mut next, mut looked, mut done) = (Some((first, lease, item)), 0, 0);
@@ -48,6 +49,7 @@ impl Queues {
                     {
                         Some(Some(record)) => {
                             shared.bodies.leave(record.value.stub());
+                            keys.extend(queue.superseding_key(&record).map(|key| (item, key)));
                             done += 1;
                         }
                         _ => {
@@ -68,6 +70,7 @@ impl Queues {
                 continue;
             };
             self.steps = steps + looked;
+            keys.iter().for_each(|(item, key)| self.supersede(id, *item, key));
             if done > 0 {
                 self.note(id, |events| events.done += done);
                 self.note_use(id);

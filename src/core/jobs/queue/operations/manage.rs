@@ -139,6 +139,7 @@ impl Queues {
                             queue.forget_handler(item);
                         }
                         is_cancelled
+                            || action == ItemAction::Cancel && queue.cancel_failed(item, now)
                     });
                 // A retry would run their old data after the new.
                 if !outdated.is_empty() {

@@ -19,6 +19,7 @@
 //! letters        when dead items go to their dead-letter queue
 //! manage         settings, retries, cancellations and removals
 //! duplicates     which dead jobs stay, because their keys were used since
+//! superseded     which dead jobs no longer answer for their keys
 //! pause_all      a restored cluster that begins paused
 //! labelled       the seven calls for integers
 //! listing        the calls that only look
@@ -54,5 +55,6 @@ mod schedules;
 mod signals;
 mod store;
 mod subscriptions;
+mod superseded;
 mod timers;
 mod versions;

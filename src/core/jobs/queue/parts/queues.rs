@@ -231,7 +231,7 @@ fn encode_record(id: u64, record: &ItemRecord, turn: u64, writer: &mut Writer<'_
         writer.count(worker.len());
         writer.bytes(worker.as_bytes());
         writer.bool(details.expires.is_some());
-        writer.bool(details.has_expired);
+        writer.u8(u8::from(details.is_superseded) << 1 | u8::from(details.has_expired));
         writer.varint(turn);
         details.past.iter().for_each(|past| past.encode(writer));
     }
@@ -249,10 +249,13 @@ fn decode_details(record: &mut ItemRecord, reader: &mut Reader<'_>) -> Result<u6
         return Ok(0);
     }
     record.set_worker(Some(text(reader, MAX_NAME)?).filter(|name| !name.is_empty()));
-    let (expires, has_expired) = (reader.bool()?, reader.bool()?);
+    let (expires, flags) = (reader.bool()?, reader.u8()?);
+    if flags > if record.key().is_some() { 3 } else { 1 } {
+        return Err(Malformed("a job's flags are unknown"));
+    }
     if let Some(details) = &mut record.details {
         details.expires = details.expires.filter(|_| expires);
-        details.has_expired = has_expired;
+        (details.has_expired, details.is_superseded) = (flags & 1 != 0, flags & 2 != 0);
     }
     let turn = counted(reader)?;
     if !reader.is_empty() {

@@ -18,9 +18,11 @@ impl Known {
     }
 
     /// Whether a dead job was neither cancelled nor has expired.
-    fn has_failed(&self) -> bool {
+    pub(super) fn has_failed(&self) -> bool {
         let error = self.error.as_deref().unwrap_or_default();
-        error != "cancelled" && !(self.has_expired && error.starts_with("expired"))
+        error != "cancelled"
+            && !self.is_outdated_handler()
+            && !(self.has_expired && error.starts_with("expired"))
     }
 
     pub(super) fn resumes(&self) -> bool {
@@ -61,6 +63,29 @@ impl Line {
             && (self.settings.key_window > 0 || !is_held)
             && self.kept(key).iter().all(|(.., replaces)| *replaces);
         new.replace.is_none() || self.replaceable(key).is_none() && !is_for_versions
+    }
+
+    /// The job that a call means by this key.
+    pub(crate) fn named(&self, key: Key<'_>) -> Option<u64> {
+        let dead = self.with_key(key).into_iter().rfind(|it| self.items[it].state == State::Dead);
+        let all = [self.newest(key, false), self.newest(key, true), dead].into_iter().flatten();
+        all.filter(|id| key.1.is_none() || !self.items[id].is_superseded).max()
+    }
+
+    /// A job with this id and key is done: here, or else in the `source` of dead letters.
+    pub(crate) fn supersede(&mut self, done: u64, key: Key<'_>, source: Option<&str>) {
+        let newest = match source {
+            Some(_) => self.newest(key, false),
+            None => self.with_key(key).into_iter().rfind(|it| self.items[it].state == State::Dead),
+        };
+        let Some(id) = newest else { return };
+        let job = self.item(id);
+        let died_as =
+            source.map_or(Some(id), |_| job.source_id().filter(|_| job.source() == source));
+        if job.scope.as_deref() == key.1 && died_as.is_some_and(|it| it < done) {
+            job.is_superseded = true;
+            self.seen.push("superseded");
+        }
     }
 
     pub(crate) fn keeps_keys(&self) -> bool {

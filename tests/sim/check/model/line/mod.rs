@@ -13,8 +13,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ftqueue::testing::work::{
-    Content, Flow, Item, ItemAction, Link, Past, QueueSummary, ReceiveExtras, Released, Schedule,
-    Selection, Settings, State, TextChanges, Texts, TopicPattern,
+    Content, Flow, Item, ItemAction, ItemOptions, Link, Past, QueueSummary, ReceiveExtras,
+    Released, Schedule, Selection, Settings, State, TextChanges, Texts, TopicPattern,
 };
 use ftqueue::testing::{Level, Name, QueueId, Rejection, Timing};
 
@@ -73,6 +73,8 @@ pub(super) struct Known {
     has_expired: bool,
     /// Whether a later version was pushed during its present attempt.
     is_outdated: bool,
+    /// Whether it has died, and a later job with its key and scope has then succeeded.
+    is_superseded: bool,
     /// Whether its lease ended by itself, and still counts.
     claimed: bool,
     /// While it is dead: whether it moves to the dead queue with a later tick.
@@ -120,6 +122,7 @@ impl Known {
             expires: options.ttl.map(|ttl| due.unwrap_or(pushed) + ttl),
             has_expired: false,
             is_outdated: false,
+            is_superseded: false,
             claimed: false,
             waits: false,
             stops_at: None,
@@ -184,6 +187,8 @@ pub(super) struct Line {
     pub(super) timing: Option<Timing>,
     /// The items that have died of their attempts or of a release in this step, in order.
     pub(super) just_died: Vec<u64>,
+    /// The jobs with a scoped key that are done in this step.
+    pub(super) succeeded: Vec<(u64, ItemOptions)>,
     /// The items that have died in any way, and have not got their handlers yet.
     owed: Vec<u64>,
     /// What rare things have happened here.
@@ -250,6 +255,7 @@ impl Line {
             layers: Layers::default(),
             timing: None,
             just_died: Vec::new(),
+            succeeded: Vec::new(),
             owed: Vec::new(),
             seen: Vec::new(),
             acked_for: Vec::new(),
@@ -451,7 +457,12 @@ impl Line {
         let parent = Some(&self.items[&id])
             .filter(|it| it.children().is_some() || it.held_key().is_some())
             .cloned();
+        let options = self.items[&id].options();
         let is_done = self.finish(id, clock);
+        if let Some(key) = key_of(&options).filter(|(_, scope)| is_done && scope.is_some()) {
+            self.supersede(id, key, None);
+            self.succeeded.push((id, options));
+        }
         parent.iter().filter(|_| is_done).for_each(|it| self.review_successors(it, clock));
         is_done
     }
@@ -537,6 +548,7 @@ impl Line {
         }
         let item = self.item(id);
         (item.attempts, item.expires, item.has_expired) = (0, None, false);
+        item.is_superseded = false;
         if !self.hold_behind_stop(id) {
             self.item(id).place = 0;
             self.make_ready(id);
@@ -568,6 +580,12 @@ impl Line {
             }
             (ItemAction::Retry | ItemAction::RetryNow, _) => return self.retry(id),
             (ItemAction::Restart, _) => return self.restart(id),
+            (ItemAction::Cancel, State::Dead)
+                if self.level >= Level::SIGNALS && item.has_failed() =>
+            {
+                (item.error, item.ended) = (Some("cancelled".into()), 0);
+                self.seen.push("failed_cancelled");
+            }
             (ItemAction::Cancel | ItemAction::CancelQuietly, state) => {
                 if state == State::Dead || item.is_integer && item.lease == 0 {
                     return false;

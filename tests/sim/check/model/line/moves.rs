@@ -10,7 +10,7 @@ impl Line {
     pub(crate) fn dead_letter(&self, id: u64, lease: u64) -> Option<Known> {
         let item =
             self.items.get(&id).filter(|it| !it.is_integer && !it.has_expired && !it.is_tied())?;
-        if item.is_outdated_handler() {
+        if !item.has_failed() {
             return None;
         }
         let here = Source { queue: self.name.to_string().into(), id, attempts: 0 };

@@ -96,7 +96,9 @@ impl Line {
         let id = match *Vec::from_iter(all.iter().filter(|id| self.items[id].state != State::Dead))
         {
             [id] => *id,
-            [] if all.is_empty() => return Err(Rejection::ItemNotFound),
+            [] if by.key().map_or(all.is_empty(), |key| self.named(key).is_none()) => {
+                return Err(Rejection::ItemNotFound);
+            }
             [] => return Err(Rejection::JobDead),
             _ => return Err(Rejection::KeyAmbiguous),
         };

@@ -128,3 +128,66 @@ fn the_descendants_of_a_duplicate_stay_dead_with_it() {
     push_with(&mut queues, "q", &[keyed()]);
     assert_eq!(call(&mut queues, retry), Ok(JobReply::ChangedExcept(0, 1)));
 }
+
+fn scoped(scope: &str) -> ItemOptions {
+    ItemOptions { key_scope: Some(scope.into()), ..keyed() }
+}
+
+/// The id of the job that has the key in the scope `a`, and of the one that has it in any scope.
+fn found(queues: &Queues, queue: &str) -> [Option<u64>; 2] {
+    [By::ScopedKey { key: "k".into(), scope: "a".into() }, By::Key("k".into())].map(
+        |by| match call(&mut again(queues), JobOp::GetItem { queue: queue.into(), by }) {
+            Ok(JobReply::Items(items, _)) => Some(items[0].id),
+            _ => None,
+        },
+    )
+}
+
+#[test]
+fn dead_jobs_no_longer_answer_for_their_key_once_a_later_one_is_done() {
+    for place in ["q", "failed"] {
+        let queues = &mut lean_at(Level::SIGNALS, 1 << 30);
+        configure(queues, "failed", SettingChanges::default());
+        if place == "failed" {
+            moves::redirect(queues, "q", "failed");
+        }
+        bury(queues, scoped("a"));
+        bury(queues, scoped("a"));
+        finish(queues, scoped("b"));
+        assert_eq!(found(queues, place), [Some(2); 2], "another task's job is no successor");
+        finish(queues, scoped("a"));
+        assert_eq!(found(queues, place), [None, Some(2)], "{place}");
+        bury(queues, scoped("a"));
+        assert_eq!(found(queues, place)[0], Some(if place == "q" { 5 } else { 3 }));
+    }
+}
+
+#[test]
+fn a_superseded_job_answers_again_after_its_retry_and_an_earlier_job_supersedes_none() {
+    let queues = &mut lean_at(Level::SIGNALS, 1 << 30);
+    bury(queues, scoped("a"));
+    finish(queues, scoped("a"));
+    assert_eq!(call(queues, change(ItemAction::Retry, &[1])), Ok(JobReply::Changed(1)));
+    assert_eq!(found(queues, "q")[0], Some(1));
+    let leases = vec![next(queues, "q").lease];
+    bury(queues, scoped("a"));
+    call(queues, JobOp::Ack { leases }).unwrap();
+    assert_eq!(found(queues, "q")[0], Some(3));
+}
+
+#[test]
+fn a_failed_job_can_be_cancelled_once_except_in_an_old_log() {
+    for (level, counts, error) in
+        [(Level::SIGNALS, [1, 0], "cancelled"), (Level::SNOOZE, [0, 0], "1")]
+    {
+        let queues = &mut lean_at(level, 1 << 30);
+        bury(queues, keyed());
+        for count in counts {
+            assert_eq!(
+                call(queues, change(ItemAction::Cancel, &[1])),
+                Ok(JobReply::Changed(count))
+            );
+        }
+        assert_eq!(listed(queues, "q")[0].last_error.as_deref().map(str::trim), Some(error));
+    }
+}
