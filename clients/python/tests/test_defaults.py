@@ -351,7 +351,7 @@ def test_a_worker_acks_no_job_of_another_language(shared, options, work, left):
     client = app.client
     app.queue("pdf", work=work)
 
-    @app.task(queue="pdf", on_failure=lambda job, failure, arguments: None)
+    @app.task(queue="pdf", on_failure=None if left else lambda job, failure, arguments: None)
     def render(job, page): ...
 
     @app.task(on_failure=lambda job, failure, arguments: None)
@@ -380,6 +380,60 @@ def test_a_worker_gives_back_the_jobs_of_another_language_in_its_own_queue(share
     app.run(until_empty=True)
     left = [(it.task, it.state, it.attempts) for it in app.client.list_items("default")]
     assert left == [("render", "delayed", 0), ("translate", "delayed", 0)]
+
+
+def only_a_docstring(job) -> None:
+    """Node runs this one."""
+
+
+def raises_with_a_message(job) -> None:
+    raise NotImplementedError("Node runs this one")
+
+
+def passes_for_a_result(job) -> str:
+    pass
+
+
+def ping(job) -> None:
+    pass
+
+
+@pytest.mark.parametrize("function", [only_a_docstring, raises_with_a_message, passes_for_a_result])
+def test_other_bodies_that_stand_for_another_language(shared, function):
+    app = ftqueue.App(**NEW)
+    app.task(lambda job: None, name="own")
+    app.task(function, queue="pdf").send()
+    app.run(until_empty=True)
+    assert counts(app.client, "pdf") == (1, 0, 0, 0)
+
+
+@pytest.mark.parametrize(
+    ("others_in", "work", "warnings"), [("other", None, 1), ("other", True, 0), ("default", None, 0), ("", None, 0)]
+)
+def test_a_task_that_only_passes_runs_and_warns_in_a_queue_of_its_own(shared, caplog, others_in, work, warnings):
+    app = ftqueue.App(**NEW)
+    app.queue("default", work=work)
+    if others_in:
+        app.task(lambda job: None, name="own", queue=others_in)
+    app.task(ping).send()
+    app.run(until_empty=True)
+    assert counts(app.client, "default") == (0, 0, 0, 0)
+    assert caplog.text.count("acks the jobs of queue 'default' without any work") == warnings
+
+
+@pytest.mark.parametrize("work", [None, False])
+def test_a_failure_handler_that_no_worker_would_run_is_refused(shared, work):
+    app = ftqueue.App(**NEW)
+    app.queue("pdf", work=work)
+    app.task(lambda job: None, name="own")
+
+    @app.task(queue="pdf", on_failure=lambda job, failure, arguments: None)
+    def render(job): ...
+
+    for start in (app.declare, lambda: app.run(until_empty=True)):
+        with pytest.raises(ValueError, match="on_failure of the task render.*the program that runs"):
+            start()
+    assert not app.client.list_queues()
 
 
 @pytest.mark.parametrize(("settings", "attempts"), [(None, 1), ({}, 1), ({"work": True}, 2)])

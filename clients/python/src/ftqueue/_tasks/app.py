@@ -229,7 +229,7 @@ class App:
 
         Args:
             work: Whether workers without the option `queues` run its jobs, as they do by default. With `defaults`,
-                they leave a dead-letter queue alone unless a task names it, and one whose tasks have the body `...`.
+                they leave a dead-letter queue alone unless a task names it, and one whose tasks have no code.
         """
         self._declared.add_queue(name, settings)
         if work is not None:
@@ -244,14 +244,15 @@ class App:
         Args:
             prune: Also delete, in the app's queues, schedules that any app once declared and this one does not.
         """
+        served = self._queues()
         if prune and self._declared.app:
             run(remember_all(self.client._session, self._declared))
         for each in self._declared.all(self.client._session) + Bounds(self.client._session).of(self.tasks.values()):
             run(each.store())
-        for rule in rules_of(self.client._session, self._declared, self.tasks, self._queues()):
+        for rule in rules_of(self.client._session, self._declared, self.tasks, served):
             run(rule.declare())
-        run(Renames(self.client._session, self._declared, self.tasks, self._queues()).note(accept=True))
-        run(neighbours.tell(self.client._session, self._declared, self._queues()))
+        run(Renames(self.client._session, self._declared, self.tasks, served).note(accept=True))
+        run(neighbours.tell(self.client._session, self._declared, served))
         for queue in self._all_queues() if prune else ():
             run(self._declared.prune(self.client._session, queue))
         if self._declared.has_new_defaults:
@@ -318,16 +319,24 @@ class App:
         if declared.has_new_defaults:
             spared.update(declared.only_for_dead_letters(of_tasks))
             spared.update(() if with_stubs else queues_of_stubs(self.tasks.values()))
-        return [queue for queue in self._all_queues() if declared.works.get(queue, queue not in spared)]
+        served = [queue for queue in self._all_queues() if declared.works.get(queue, queue not in spared)]
+        for name in sorted(stubs_among(self.tasks.values())) if declared.has_new_defaults and not with_stubs else ():
+            if name + ON_FAILURE in self.tasks and (queue := self.tasks[name].queue) not in served:
+                why = f"the task has no code, so this app leaves queue {queue!r} to other workers"
+                cure = "Move the handler to the program that runs the task"
+                raise ValueError(f"the on_failure of the task {name} would never run: {why}. {cure}")
+        return served
 
     def _served(self, options: WorkOptions) -> list[str]:
         """The same for a worker that starts. It says what it leaves out."""
         served, declared = self._queues(), self._declared
         stubs = stubs_among(self.tasks.values()) if declared.has_new_defaults else ()
         declared.stubs = {name for name in stubs if not declared.works.get(self.tasks[name].queue)}
+        no_ops = queues_of_stubs(self.tasks.values(), any_pass=True) if declared.has_new_defaults else ()
+        declared.no_op_queues = [queue for queue in served if queue in no_ops and queue not in declared.works]
         for queue in self._queues(with_stubs=True) if options.get("queues") is None else ():
             if queue not in served:
-                message = "queue %r is left to other workers: its tasks have the body `...`. Else give it work=True"
+                message = "queue %r is left to other workers: its tasks have no code. Else give it work=True"
                 log.info(message, queue)
         return served
 

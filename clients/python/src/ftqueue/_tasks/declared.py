@@ -29,12 +29,14 @@ class Declared:
         settings: Those of its queues.
         tasks: The names of its tasks.
         stubs: Those whose jobs its workers give back, because they stand for functions of another program.
+        no_op_queues: Those that its workers serve by default, although their tasks only have the body `pass`.
     """
 
     def __init__(self, app: str, *, has_new_defaults: bool = False) -> None:
         self.app, self.has_new_defaults = app, has_new_defaults
         self.tasks: set[str] = set()
         self.stubs: set[str] = set()
+        self.no_op_queues: list[str] = []
         self.settings: dict[str, QueueSettings] = {}
         # Whether workers serve a queue, where the app says so.
         self.works: dict[str, bool] = {}
@@ -94,6 +96,11 @@ class Declared:
     def warn_of_reruns(self, of_tasks: set[str]) -> None:
         for queue in () if self.has_new_defaults else self.only_for_dead_letters(of_tasks):
             log.warning("this worker runs the dead letters in %r again: give app.queue work=False, or work=True", queue)
+
+    def warn_of_no_ops(self) -> None:
+        for queue in self.no_op_queues:
+            cure = "if another program runs them, write `...` for `pass`. Else give app.queue work=True"
+            log.warning("this worker acks the jobs of queue %r without any work: %s", queue, cure)
 
     def implied_dead_queue(self, queue: str) -> str:
         """Its dead-letter queue, if the app creates that without having declared it."""

@@ -129,6 +129,7 @@ class Worker:
             raise ValueError(_NEEDS)
         if chosen is None:
             declared.warn_of_reruns({task.queue for task in self._tasks.values()})
+            declared.warn_of_no_ops()
         self._declared = declared if self._options.get("declare", True) else None
         # Only a name tells an earlier release from another app, whose schedules must stay.
         has_releases = self._declared and declared.app
