@@ -179,8 +179,8 @@ def test_a_wait_keeps_its_deadline_when_the_job_meets_other_code(ftqueue_fake, d
     assert abs(old.client.get_item("default", id=id).saved.wait_for.end_time - deadline).total_seconds() < 60
 
 
-def release_that_scores(how, steps, **more_fields):
-    app, score = ftqueue.App(defaults="0.6"), make_dataclass("Score", ["risk", *more_fields])
+def release_that_scores(how, steps, defaults=None, **more_fields):
+    app, score = ftqueue.App(defaults=defaults), make_dataclass("Score", ["risk", *more_fields])
 
     @app.task(queue="children")
     def child(job) -> score:
@@ -218,6 +218,26 @@ def test_a_parent_waits_for_the_code_that_has_added_a_field_to_a_result(ftqueue_
     deploy("new")
     ftqueue_fake.run_one(new, parent)
     assert (parent.result(id), steps) == (1, ["step"] if how == "join" else [])
+
+
+@pytest.mark.parametrize("how", ["join", "fold", "batch"])
+@pytest.mark.parametrize("is_added", [True, False], ids=["added", "missing"])
+def test_with_the_defaults_a_parent_waits_only_for_a_field_that_a_result_lacks(ftqueue_fake, how, is_added):
+    releases = [release_that_scores(how, [], "0.6", **more) for more in ({}, {"model": "m2"})]
+    (app, parent), (other, _) = releases if is_added else releases[::-1]
+    if how == "batch":
+        parent = app.task(lambda job, results: results[0].risk, name="last", keep_result=60)
+        id = parent.after([app.tasks["child"].child()]).send()
+    else:
+        id = parent.send()
+    ftqueue_fake.run_one(app, parent)
+    ftqueue_fake.run(other, queues=["children"])
+    job = ftqueue_fake.run_one(app, parent)
+    if is_added:
+        assert (job.state, parent.result(id)) == ("done", 1)
+    else:
+        assert (job.state, job.attempts) == ("delayed", 0)
+        assert job.last_error.startswith("waits for a worker with other code: the value of child 0")
 
 
 @pytest.mark.parametrize("fits_in_between", [False, True])

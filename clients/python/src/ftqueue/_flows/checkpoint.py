@@ -172,14 +172,16 @@ def keep(entry: Entry, codec: ReturnCodec, value: object, *, notes_defaults: boo
     entry |= fields
 
 
-def unpack(codec: ReturnCodec | None, fields: Entry, of: str) -> Any:
+def unpack(codec: ReturnCodec | None, fields: Entry, of: str, *, drops_unknown: bool = False) -> Any:
     # A change that the function makes to the value must not reach the next checkpoint.
     value = copy.deepcopy(fields.get(RETURNED))
     headers = {TYPED: typed} if isinstance(typed := fields.get("typed"), str) else {}
     try:
         if "tags" in fields:
             return untagged(value, fields["tags"])
-        return codec.decode({RETURNED: value}, headers)[RETURNED] if codec else value
+        if not codec:
+            return value
+        return (codec.decode_known if drops_unknown else codec.decode)({RETURNED: value}, headers)[RETURNED]
     except (*MISFITS, LookupError) as error:
         raise Mismatch(f"the value of {of} does not fit its annotation: {error}") from error.__cause__
 

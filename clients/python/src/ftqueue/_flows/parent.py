@@ -215,7 +215,9 @@ class Parent(Waiter):
                 continue
             codec = self._codec_of(str(fields.get("task"))) if match[2] else self._codec_at(label)
             try:
-                value = unpack(codec, fields, f"child {match[0]}") if is_read else None
+                # The child can belong to another program, whose new field no deploy of this one would bring.
+                of = f"child {match[0]}"
+                value = unpack(codec, fields, of, drops_unknown=self._has_new_defaults) if is_read else None
             except Mismatch as error:
                 raise UnfitResult(*error.args) from error.__cause__
             yield None if match[2] else label, value, siblings

@@ -100,7 +100,7 @@ class Codec:
         return converted
 
     def decode_known(self, arguments: Mapping[str, Any], headers: Mapping[str, str]) -> dict[str, Any]:
-        """For a reader that cannot wait for other code: it leaves out the fields that its own dataclasses lack."""
+        """For a reader that must not wait for other code: it leaves out the fields that its own dataclasses lack."""
         converted: dict[str, Any] = {}
         for name, plain in arguments.items():
             try:
