@@ -6,6 +6,8 @@ import sys
 import pytest
 from support import TIMEOUT, python
 
+import ftqueue
+
 pytestmark = pytest.mark.ftqueue(replicas=1)
 APP = """
 import logging.config, os
@@ -105,3 +107,15 @@ def test_dict_config_does_not_silence_a_relay_command():
             print(logging.getLogger("ftqueue").isEnabledFor(logging.WARNING))
     """
     assert python(program) == "True\n"
+
+
+@pytest.mark.parametrize("parameter", ["period", "ü" * 600], ids=["short", "cut"])
+def test_a_job_that_has_failed_before_warns_once_that_it_waits_for_other_code(ftqueue_fake, caplog, parameter):
+    old, new = ftqueue.App(), ftqueue.App()
+    before = old.task(lambda job, **arguments: 1 / 0, name="report")
+    after = new.task(lambda job: None, name="report")
+    before.send(**{parameter: "day"})
+    ftqueue_fake.run_one(old, before, raise_errors=False)
+    for _ in range(2):
+        ftqueue_fake.run_one(new, after, raise_errors=False)
+    assert [it.levelname for it in caplog.records if "waits for another worker" in it.message] == ["WARNING"]

@@ -173,6 +173,11 @@ def check_leases(session: Session, leases: Leases) -> Steps[list[int]]:
     return cancelled
 
 
+def stored_error(error: str) -> str:
+    """As much of it as the cluster keeps."""
+    return error.encode(errors="backslashreplace")[:1000].decode(errors="ignore")
+
+
 def release(
     session: Session,
     leases: Leases,
@@ -198,7 +203,7 @@ def release(
     Returns:
         The leases that no longer count. After a failover, these can include leases that the first try has released.
     """
-    text = error.encode(errors="backslashreplace")[:1000].decode(errors="ignore")
+    text = stored_error(error)
     lost: list[int] = []
     for some in hundreds(_numbers(leases)):
         request = pb.ReleaseRequest(

@@ -4,6 +4,7 @@ import dataclasses
 import logging
 
 from .._plain.convert import seconds
+from .._plain.items import stored_error
 from ..values import Item
 from . import tracebacks
 from .causes import describe, leaves, longest_retry, only_retries
@@ -58,10 +59,11 @@ def has_single_attempt(job: Job) -> bool:
 def raised(job: Job, error: BaseException, *, after_signal: bool = False) -> GiveBack:
     """The job has ended with this exception."""
     if isinstance(error, Misfit):
+        why = error.lead + str(error)
         # Only once for each item: its last error shows that this has happened before.
-        level = logging.DEBUG if job.item.last_error else logging.WARNING
+        level = logging.DEBUG if job.item.last_error == stored_error(why) else logging.WARNING
         log.log(level, "%r waits for another worker: %s", job, str(error))
-        return GiveBack(error.lead + str(error), error.wait, untried=True, not_begun=not job._ending)
+        return GiveBack(why, error.wait, untried=True, not_begun=not job._ending)
     text, inner = describe(error), leaves(error)
     retry = longest_retry(inner)
     delay = None if retry is None or retry.delay is None else seconds(retry.delay)
