@@ -49,6 +49,7 @@ mod retries;
 pub(super) mod scopes;
 pub(super) mod search;
 pub(super) mod slots;
+pub(super) mod stall;
 mod stops;
 mod succession;
 pub(super) mod tasks;

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use super::find::BlockedGroup;
 use super::lookup::Pattern;
-use super::stalls::Stall;
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::item_record::{ItemState, short};
+use crate::core::jobs::queue::items::stall::Stall;
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::{JobReply, QueueSummary};
 use crate::model::operation::{Name, QueueId};

@@ -1,14 +1,17 @@
 //! Schedules. Replicas find their times and send them in `Fire`; the state only makes sure that each time fires once.
 
 use crate::core::jobs::queue::admission::arrivals::Leeway;
+use crate::core::jobs::queue::items::item_record::ItemRecord;
 use crate::core::jobs::queue::items::scopes::Key;
+use crate::core::jobs::queue::items::stall::Stall;
 use crate::core::jobs::queue::size::Size;
 use crate::core::jobs::queue::state::Queues;
 use crate::core::jobs::queue::tables::schedules::Stored;
 use crate::model::operation::work::job_event::EventKind;
 use crate::model::operation::work::limits::{MAX_ANSWER, MAX_SCHEDULES};
 use crate::model::operation::work::{
-    Content, ItemOptions, JobReply, Link, Occurrence, Schedule, Skips,
+    Content, ItemAction, ItemOptions, JobReply, Link, Occurrence, Schedule, Selection, Skips,
+    State, StateSet,
 };
 use crate::model::operation::{Name, QueueId, Rejection, Resource, prefix_of};
 use crate::model::types::Level;
@@ -80,7 +83,10 @@ impl Queues {
             let item = &schedule.item;
             let options = ItemOptions { due_time: Some(at), ..item.options() };
             let items = [Content::with_options(now, &options, item.headers(), item.body())];
-            key_of(&options).into_iter().for_each(|key| self.free_for_firing(id, &key));
+            if let Some(key) = key_of(&options) {
+                self.cancel_misfits(&queue, &key, item);
+                self.free_for_firing(id, &key);
+            }
             let overlaps = key_of(&options).is_some_and(|key| self.has_flow_with(id, &key));
             match (!overlaps)
                 .then(|| self.store(&[], std::iter::once((&*queue, &items[..])), Leeway::None))
@@ -102,6 +108,31 @@ impl Queues {
             Schedule { next, last: schedule.last.max(at), ..schedule },
             next.time,
         );
+    }
+
+    /// A deploy or a rollback has changed a schedule's arguments, and no worker takes its earlier job. That job would hold the
+    /// key and the group for a day. A flow stays, because the new job would repeat its steps.
+    fn cancel_misfits(&mut self, name: &str, key: &Key, new: &Content) {
+        let Some((_, queue)) = self.named_queue(name).ok().filter(|_| self.level >= Level::SIGNALS)
+        else {
+            return;
+        };
+        let is_misfit = |it: &ItemRecord| {
+            let old = it.value.content();
+            // A long body is not in memory.
+            let differs = match old.stub() {
+                Some(_) => old.payload_len() != new.payload_len(),
+                None => old.body() != new.body(),
+            };
+            it.state() != State::Leased
+                && it.stall() == Some(Stall::OtherCode)
+                && it.flow().is_none()
+                && differs
+        };
+        let holders = queue.live_with(key).take(MOST_HOLDERS);
+        let ids = holders.filter(|id| queue.record(*id).is_some_and(|it| is_misfit(&it))).collect();
+        let selection = Selection { ids, states: StateSet::default(), before_lease: 0 };
+        drop(self.change_items(name, ItemAction::Cancel, &selection));
     }
 
     /// All firings have one key. If it stayed kept once its job has ended, the schedule would fire only once in that time.

@@ -151,6 +151,29 @@ fn a_kept_key_skips_a_firing_only_while_its_job_lives() {
 }
 
 #[test]
+fn a_firing_cancels_an_earlier_job_only_if_that_has_other_arguments_and_waits_for_other_code() {
+    let other_code = "waits for a worker with other code: no such argument";
+    for (level, body, error, is_cancelled) in [
+        (Level::SIGNALS, "old", other_code, true),
+        (Level::SIGNALS, &"long".repeat(99), other_code, true),
+        (Level::SIGNALS, "", other_code, false),
+        (Level::SIGNALS, "old", "rate limited", false),
+        (Level::SNOOZE, "old", other_code, false),
+    ] {
+        let queues = &mut with_keyed_schedule(level);
+        let options = ItemOptions { key: Some("k".into()), ..in_group("g") };
+        let items = vec![Content::with_options(1, &options, Vec::new(), body.as_bytes())];
+        call(queues, JobOp::Push { queue: "q".into(), items }).unwrap();
+        let lease = receive(queues, "q", 1, None)[0].lease;
+        // This one is stored, and then waits behind the other in its group.
+        assert_eq!(fire(queues, 10), []);
+        assert_eq!(release(queues, lease, Released::NotBegun(60), error), NONE_LOST);
+        assert_eq!(ids_of(&fire(queues, 20)), Vec::from_iter(is_cancelled.then_some(2)), "{body}");
+        assert_eq!(listed(queues, "q")[0].state == State::Dead, is_cancelled);
+    }
+}
+
+#[test]
 fn the_flows_of_a_schedule_with_a_key_never_overlap() {
     let mut queues = with_keyed_schedule(Level::HIGHEST);
     let first = fire(&mut queues, 10).remove(0);
