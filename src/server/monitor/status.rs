@@ -66,7 +66,8 @@ fn stall((stall, item_id): (Stall, u64)) -> proto::Stall {
         Stall::Children => [
             "children_space",
             "space for their children",
-            "They go on once the children's queue has room. Check that it has workers, or raise its limit.",
+            "They go on as other children end. Check that the children's queue has workers. The job's error in `ftqueue peek` \
+             tells whether that queue's limit or the cluster's memory is too small.",
         ],
     };
     let [cause, waits_for, advice] = texts.map(str::to_owned);
