@@ -196,6 +196,7 @@ pub(super) fn phrases(queue: &QueueInfo) -> Vec<String> {
     } = *policy;
     let delays = [policy.retry_delay, policy.max_retry_delay];
     let [first, longest] = delays.map(format_length);
+    let growth = if delays[0] < delays[1] { format!(" to {longest}") } else { String::new() };
     let are_usual = delays.map(|delay| delay.as_secs()) == [1, LONGEST_DEFAULT_DELAY.into()];
     let jitter = if policy.retry_jitter { " with jitter" } else { "" };
     let plural = if max_items == 1 { "" } else { "s" };
@@ -214,7 +215,7 @@ pub(super) fn phrases(queue: &QueueInfo) -> Vec<String> {
         policy.private_results.then(|| "private results".to_owned()),
         policy.keep_arguments.then(|| "arguments kept".to_owned()),
         (!are_usual || policy.retry_jitter)
-            .then(|| format!("retries after {first} to {longest}{jitter}")),
+            .then(|| format!("retries after {first}{growth}{jitter}")),
         (!keep_keys.is_zero()).then(|| format!("keys kept for {}", format_length(keep_keys))),
         (!key_window.is_zero()).then(|| format!("key window {}", format_length(key_window))),
         queue.dead_queue().map(|name| format!("dead queue {}", named(name))),
