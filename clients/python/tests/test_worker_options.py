@@ -109,3 +109,9 @@ def test_a_worker_whose_jobs_all_hang_is_not_live(cluster, caplog, monkeypatch):
 def test_max_backoff_reaches_the_worker(worker):
     with worker("--max-backoff", "-1") as process:
         assert process.stderr.read() == "error: max_backoff cannot be negative\n"
+
+
+@pytest.mark.parametrize("seconds", ["-1", "nan"])
+def test_a_wrong_shutdown_timeout_is_refused(worker, seconds):
+    with worker("--shutdown-timeout", seconds) as process:
+        assert process.stderr.read() == "error: shutdown_timeout cannot be negative\n"

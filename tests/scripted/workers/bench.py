@@ -33,7 +33,7 @@ class Sample(NamedTuple):
 SAMPLES = {
     "supervisor": Sample(
         '"$PYTHON" -m ftqueue tasks --concurrency $CONCURRENCY ${MAX_BACKOFF:+--max-backoff $MAX_BACKOFF}'
-        " ${HEALTH:+--health $HEALTH}",
+        " ${HEALTH:+--health $HEALTH} ${SHUTDOWN_TIMEOUT:+--shutdown-timeout $SHUTDOWN_TIMEOUT}",
         r"tasks\.py\D+\d+",
         echo=1,
     ),

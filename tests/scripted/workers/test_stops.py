@@ -147,7 +147,7 @@ def test_a_signal_that_a_wrapper_repeats_does_not_force_the_stop(bench):
     assert bench.done() == [id]
 
 
-@only("go", "typescript")
+@only("supervisor", "python", "go", "typescript")
 def test_the_shutdown_timeout_stops_only_the_jobs_that_outlast_it(bench):
     [short] = bench.send("sleep", seconds=1)
     [long] = bench.send("hold")

@@ -252,4 +252,5 @@ if __name__ == "__main__":
         except TypeError as error:
             print("refused:", error, flush=True)
     queues = os.environ.get("ONLY_QUEUE", "").split() or None
-    app.run(**setting("CONCURRENCY"), **setting("MAX_BACKOFF"), queues=queues, health=os.environ.get("HEALTH"))
+    options = setting("CONCURRENCY") | setting("MAX_BACKOFF") | setting("SHUTDOWN_TIMEOUT")
+    app.run(**options, queues=queues, health=os.environ.get("HEALTH"))

@@ -42,6 +42,7 @@ def add_flags(parser: argparse.ArgumentParser) -> None:
     add("--kill-after", type=_seconds, metavar="SECONDS", help="kill a process whose stuck job holds up others (600)")
     add("--max-retired", type=_count, metavar="N", help="how many such processes can wait (4 for each of --processes)")
     add("--max-backoff", type=float, metavar="SECONDS", help="slow down a failing task, by up to this pause (off)")
+    add("--shutdown-timeout", type=float, metavar="SECONDS", help="stop running jobs this long after SIGTERM (never)")
     add("--health", metavar="HOST:PORT", help="answer /livez and /readyz over HTTP")
 
 

@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import functools
 import logging
+import math
 import os
 import socket
 import time
@@ -63,6 +64,8 @@ class WorkOptions(TypedDict, total=False):
     """How operators see this worker; `host:pid` by default."""
     max_backoff: Seconds
     """Slows down a task that keeps failing, by up to this pause before each job. By default nothing is slowed down."""
+    shutdown_timeout: Seconds | None
+    """How long jobs have to finish in a graceful shutdown. Then it stops them, as at a second signal. By default no limit."""
     declare: bool
     """Whether it keeps the app's settings and schedules stored, which needs the right `manage`; True by default."""
     until_empty: bool
@@ -102,6 +105,11 @@ class Worker:
         max_backoff = seconds(options.get("max_backoff", 0))
         if not max_backoff >= 0:
             raise ValueError("max_backoff cannot be negative")
+        timeout = options.get("shutdown_timeout")
+        self._shutdown_timeout = math.inf if timeout is None else seconds(timeout)
+        if not self._shutdown_timeout >= 0:
+            raise ValueError("shutdown_timeout cannot be negative")
+        self._deadline: asyncio.TimerHandle | None = None
         self._pace = Pace(max_backoff, tasks)
         self._rounds: asyncio.Task[None] | None = None
         self._rules: list[asyncio.Task[None]] = []
@@ -167,6 +175,8 @@ class Worker:
 
     def drain(self) -> None:
         """Receives no more items, and ends when the jobs have."""
+        if not self._draining.is_set() and self._shutdown_timeout < math.inf:
+            self._deadline = self._loop.call_later(self._shutdown_timeout, self._time_out)
         self._draining.set()
         self._host.drain()
         self._runner.changed.set()
@@ -174,8 +184,15 @@ class Worker:
     def abort(self) -> None:
         """Also stops the jobs."""
         self.drain()
+        if self._deadline:
+            self._deadline.cancel()
         self._aborting.set()
         self._runner.stop_all(FORCED)
+
+    def _time_out(self) -> None:
+        if self._runner.running:
+            log.warning("the shutdown timeout has passed: stopping the running jobs")
+        self.abort()
 
     async def run(self, stop: asyncio.Event | None) -> None:
         address = self._options.get("health")
