@@ -1,23 +1,30 @@
 """The calls that manage queues, items and schedules. Each becomes a method of `Client` and of `AsyncClient`."""
 
 import contextlib
+import dataclasses
 import logging
+import weakref
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, TypeVar, Unpack
 
 from google.protobuf.json_format import MessageToDict
 
-from ..errors import Error, NotFound
+from ..errors import Denied, Error, NotFound
 from ..values import Item, Moved, NewItem, Page, Queue, QueueSettings, Schedule, State
 from . import convert, pb
 from .items import hundreds
-from .session import Session
+from .session import Session, Shared
 from .steps import Steps
 
 log = logging.getLogger("ftqueue")
 T = TypeVar("T")
 # The most that one request lists, removes, retries or moves.
 MAX_TOUCHED = 1_000
+SHARED_KEY = "the schedules %r and %r share the key %r, so one can skip the other: give each its own"
+# Seconds for a call that only serves a warning.
+_LOOK = 2.0
+# For each client, the queues in which `set_schedule` has warned of a shared key, or cannot list schedules.
+_unchecked = weakref.WeakKeyDictionary[Shared, set[str]]()
 _HIDDEN_IF_OFF = ("exempt_wakes", "private_results", "keep_arguments")
 
 
@@ -250,12 +257,43 @@ def set_schedule(
 ) -> Steps[Schedule]:
     """Creates or replaces a schedule. With the same cron and time zone as before, its next time stays.
 
+    It warns once for each queue if one of its first 100 schedules has the same deduplication key, but another body.
+
     Args:
         cron: Minute, hour, day of month, month and day of week, such as `30 2 * * MON-FRI`; a macro such as `@daily`;
             or an interval such as `@every 10s`.
         item: Up to 32 KiB, without `delay` or `due_time`.
         time_zone: A name of the IANA database, such as `Europe/Berlin`; UTC by default.
     """
+    stored = yield from store_schedule(session, queue, name, cron, item, time_zone)
+    if stored.item.key and queue not in _unchecked.setdefault(session.shared, set()):
+        # The schedule is stored, so a failure of this look must not reach the caller.
+        with contextlib.suppress(Error):
+            yield from _warn_of_shared_key(dataclasses.replace(session, timeout=min(session.timeout, _LOOK)), stored)
+    return stored
+
+
+def _warn_of_shared_key(session: Session, new: Schedule) -> Steps[None]:
+    try:
+        # A key that lacks the user is in nearly all schedules, so the first page shows it.
+        others = yield from list_schedules(session, new.queue, limit=100)
+    except Denied:
+        _unchecked[session.shared].add(new.queue)
+        return
+    if other := next((it for it in others if it.name != new.name and skip_each_other(it.item, new.item)), None):
+        _unchecked[session.shared].add(new.queue)
+        log.warning(SHARED_KEY, other.name, new.name, new.item.key)
+
+
+def skip_each_other(one: NewItem, other: NewItem) -> bool:
+    """Whether the jobs of two schedules in one queue share a key, although they differ."""
+    return (one.key, one.key_scope) == (other.key, other.key_scope) and one.body != other.body
+
+
+def store_schedule(
+    session: Session, queue: str, name: str, cron: str, item: NewItem | bytes | str, time_zone: str
+) -> Steps[Schedule]:
+    """`set_schedule` without the warning, which a declared schedule gets from its app."""
     schedule = pb.Schedule(queue=queue, name=name, cron=cron, time_zone=time_zone, item=convert.new_item(item))
     return convert.schedule((yield from session.call("SetSchedule", pb.SetScheduleRequest(schedule=schedule))).schedule)
 

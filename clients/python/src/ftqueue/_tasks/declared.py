@@ -66,10 +66,8 @@ class Declared:
             )
             log.warning(message, table.zone, name)
         for other in self._schedules.values() if item.key else ():
-            has_key = (other.queue, other.item.key, other.item.key_scope) == (queue, item.key, item.key_scope)
-            if has_key and other.item.body != item.body:
-                message = "the schedules %r and %r share the key %r, so one can skip the other: give each its own"
-                log.warning(message, other.name, name, item.key)
+            if other.queue == queue and queues.skip_each_other(other.item, item):
+                log.warning(queues.SHARED_KEY, other.name, name, item.key)
                 break
         self._schedules[queue, name] = NewSchedule(queue, name, cron, time_zone, marked)
 

@@ -29,7 +29,7 @@ class NewSchedule(NamedTuple):
     def store(self, session: Session, tasks: Collection[str]) -> Steps[None]:
         """`tasks` are those of the app."""
         item, rival = yield from self.item_to_store(session, tasks)
-        yield from queues.set_schedule(session, self.queue, self.name, self.cron, item, time_zone=self.time_zone)
+        yield from queues.store_schedule(session, self.queue, self.name, self.cron, item, self.time_zone)
         if rival:
             message = (
                 "schedule %r of queue %r uses the key %r for now, because the task %r, which this app lacks, has %r. "
