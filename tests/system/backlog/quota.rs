@@ -61,3 +61,20 @@ async fn workers_drain_a_backlog_that_is_larger_than_a_new_quota() {
     jobs.drain(NONE_FAILS).await;
     jobs.pushes_return().await;
 }
+
+#[tokio::test]
+async fn a_lost_disk_recovers_although_the_others_have_used_some_of_their_reserve() {
+    let mut site = Site::small(3);
+    site.settings.push(("FTQUEUE_DISK_QUOTA", "100MiB"));
+    site.start_all().await;
+    let jobs = Jobs::new(site.calls(), "backlog", LONG);
+    jobs.fill("STORAGE_FULL", 100 * MIB as usize / LONG).await;
+    // Small queues and follow-ups can fill the disks as far.
+    site.settings.push(("FTQUEUE_DISK_QUOTA", "95MiB"));
+    site.restart().await;
+    site.lose_disk(1).await;
+    site.start(1);
+    site.until_serves(1).await;
+    site.kill(0).await;
+    jobs.drain(NONE_FAILS).await;
+}

@@ -127,7 +127,11 @@ impl Replica {
         if self.has_too_much_loose() || self.connected(now).len() == 1 {
             return None;
         }
-        let (missing, is_short) = (self.service.state().bodies().missing(), self.disk_is_short());
+        // A lost disk needs all bodies before it votes, and the others can have filled a part of their reserve with those.
+        let uses_reserve =
+            self.has_lost_disk() && self.service.headroom().shares_shortage && !self.cannot_spill();
+        let (missing, is_short) =
+            (self.service.state().bodies().missing(), self.disk_is_short() && !uses_reserve);
         let healer = &mut self.body_store.healer;
         while let Some(number) = healer.urgent.pop_first() {
             if let Some(stub) = missing.get(&number) {

@@ -144,6 +144,10 @@ impl Replica {
         matches!(self.own_disk.state, DiskState::Empty | DiskState::New)
     }
 
+    pub(in crate::core::replica) fn has_lost_disk(&self) -> bool {
+        self.own_disk.state == DiskState::Lost
+    }
+
     /// Why this replica cannot take part, if it cannot.
     pub(in crate::core::replica) fn why_no_part(&self, now: Instant) -> Option<(Reason, String)> {
         if let Some(why) = self.describe_id_in_use() {

@@ -41,6 +41,13 @@ fn missing(replica: u32, usage: &Usage) -> Option<Finding> {
         count => (format!("{count} bodies"), "them"),
     };
     let headline = format!("Replica {replica} lacks {bodies} ({})", ByteSize(usage.missing_bytes));
-    let advice = format!("It fetches {them} from the others.");
-    Some(Finding::new(Severity::Note, "missing_bodies", headline, advice))
+    let (severity, advice) = match usage.disk_is_short {
+        false => (Severity::Note, format!("It fetches {them} from the others.")),
+        true => (
+            Severity::Warning,
+            "Its disk is full. Unless that number falls, enlarge this disk or its --disk-quota first, or remove jobs."
+                .to_owned(),
+        ),
+    };
+    Some(Finding::new(severity, "missing_bodies", headline, advice))
 }

@@ -14,6 +14,8 @@ pub(crate) struct Headroom {
     pub(crate) needs_copy: bool,
     /// Whether less than the reserve of its disk is free.
     pub(crate) is_short: bool,
+    /// Whether it is short, but so are the others, and the next snapshot still leaves space for acks.
+    pub(crate) shares_shortage: bool,
     /// How many bytes a new body file can take. The log keeps a quarter of its reserve: without space for acks, nothing drains.
     pub(crate) for_file: u64,
     /// The bytes in body files that a sweep would look at. None until storage has told.
@@ -32,6 +34,9 @@ impl Headroom {
             can_learn: space_usage.aside.is_none() || space_usage.learns_to_free,
             needs_copy: space_usage.learns_to_free || space_usage.was_outgrown,
             is_short: space_usage.is_short,
+            shares_shortage: space_usage.is_short
+                && space_usage.aside.is_none()
+                && service.fits_snapshot(),
             for_file: for_file.unwrap_or(u64::MAX),
             stored: space_usage.space.map(|space| space.stored),
             for_log: service.log_reserve(space_usage.space.map_or(u64::MAX, |space| space.size)),

@@ -42,11 +42,14 @@ impl Service {
         &self,
         cluster: &impl Cluster,
     ) -> bool {
+        self.disk_is_tight(cluster) && self.fits_snapshot()
+    }
+
+    pub(super) fn fits_snapshot(&self) -> bool {
         let next = self.state.queues.snapshot_sizes().now;
-        let fits = |it: Space| {
+        self.space_usage.space.is_some_and(|it| {
             it.free >= next.saturating_sub(it.unfinished) + self.log_reserve(it.size) / 4
-        };
-        self.disk_is_tight(cluster) && self.space_usage.space.is_some_and(fits)
+        })
     }
 
     /// The next snapshot must fit beside the log's files. Two later ones must fit in their place.

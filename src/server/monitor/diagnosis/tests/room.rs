@@ -292,6 +292,15 @@ fn lost_bodies_are_not_fetched() {
 }
 
 #[test]
+fn a_full_disk_is_named_as_what_keeps_bodies_away() {
+    let mut answers = cluster(0, [0; 3]);
+    let usage = status(&mut answers, 1).usage.as_mut().unwrap();
+    (usage.missing_bodies, usage.missing_bytes, usage.disk_is_short) = (10, 3 << 30, true);
+    let said = said(&answers).join("\n");
+    assert!(said.contains("Replica 1 lacks 10 bodies (3.0 GiB). Its disk is full."), "{said}");
+}
+
+#[test]
 fn nothing_is_said_of_what_is_not_known() {
     let mut answers = cluster(100, [110; 3]);
     (0..3).for_each(|id| status(&mut answers, id).usage = None);
