@@ -134,13 +134,22 @@ pub(crate) async fn run(arguments: BackupArguments) -> io::Result<Exit> {
         _ = signals.next() => Err(NotMade::Here("interrupted".to_owned())),
     };
     let mut done = Exit::Ok;
-    let warning =
+    let mut warning =
         if made.is_ok() { doubt(endpoint, &arguments.credentials.get()).await } else { None };
     if let (Ok(Summary { file, header, .. }), None) = (&made, &warning) {
         confirm(&arguments.endpoints, &arguments.credentials.get(), header.unix_milliseconds).await;
-        if let Some(Err(error)) = arguments.keep.map(|keep| series::prune(file, keep.get())) {
-            complain(&format!("the backup is good, but older ones cannot be removed: {error}"));
-            done = Exit::Unreachable;
+        match arguments.keep.map(|keep| series::prune(file, keep.get(), header.sequence)) {
+            None | Some(Ok(0)) => {}
+            Some(Ok(spared)) => {
+                warning = Some(format!(
+                    "kept {spared} more of the older backups, because they have more operations than this one: unless the \
+                     cluster was restored or is new, check that its replicas have their data directories"
+                ));
+            }
+            Some(Err(error)) => {
+                complain(&format!("the backup is good, but older ones cannot be removed: {error}"));
+                done = Exit::Unreachable;
+            }
         }
     }
     let mut out = summary_output(&arguments.file);

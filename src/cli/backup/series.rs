@@ -7,6 +7,7 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
 use crate::cli::output::utc::utc;
+use crate::core::storage::BackupReader;
 
 /// What follows the prefix in a name. A `0` stands for any digit.
 const PATTERN: &[u8] = b"-00000000T000000Z.backup";
@@ -23,16 +24,19 @@ pub(super) fn name(prefix: &Path, unix_milliseconds: u64) -> PathBuf {
 /// Removes the oldest files of the series that `newest` belongs to, until `keep` are left. It never removes `newest`, even if
 /// a clock has given others a later time. If another run has removed `newest`, it removes nothing.
 ///
+/// It spares the backups that go beyond `sequence`, which is that of `newest`, and gives how many. A cluster that began without
+/// its disks would otherwise replace the only ones that have the jobs.
+///
 /// # Errors
 /// An I/O error.
-pub(super) fn prune(newest: &Path, keep: usize) -> io::Result<()> {
+pub(super) fn prune(newest: &Path, keep: usize, sequence: u64) -> io::Result<usize> {
     let own = newest.file_name().unwrap_or_default();
     let folder = newest.parent().filter(|it| !it.as_os_str().is_empty());
     let folder = folder.unwrap_or_else(|| Path::new("."));
     // Two runs at once would remove each other's file. NFS locks no folder: there the next check leaves only a short race.
     let _turn = fs::File::open(folder).and_then(|folder| folder.lock().map(|()| folder));
     if !newest.try_exists()? {
-        return Ok(());
+        return Ok(0);
     }
     let mut others = Vec::new();
     for entry in fs::read_dir(folder)? {
@@ -44,7 +48,11 @@ pub(super) fn prune(newest: &Path, keep: usize) -> io::Result<()> {
         }
     }
     others.sort();
-    others.iter().rev().skip(keep.saturating_sub(1)).try_for_each(fs::remove_file)
+    let is_ahead =
+        |file: &&PathBuf| BackupReader::open(file).is_ok_and(|(_, it)| it.sequence > sequence);
+    let (ahead, old): (Vec<_>, Vec<_>) =
+        others.iter().rev().skip(keep.saturating_sub(1)).partition(is_ahead);
+    old.into_iter().try_for_each(fs::remove_file).map(|()| ahead.len())
 }
 
 /// None if the name belongs to no series.
@@ -79,15 +87,15 @@ mod tests {
         series.iter().chain(&strangers).for_each(|file| fs::write(file, "").unwrap());
         let left = || series.each_ref().map(|file| file.exists());
 
-        prune(&series[3], 3).unwrap();
+        prune(&series[3], 3, 0).unwrap();
         assert_eq!(left(), [false, true, true, true]);
         // A clock was put back.
-        prune(&series[1], 2).unwrap();
+        prune(&series[1], 2, 0).unwrap();
         assert_eq!(left(), [false, true, false, true]);
-        prune(&series[1], 1).unwrap();
+        prune(&series[1], 1, 0).unwrap();
         assert_eq!(left(), [false, true, false, false]);
         // A slower run has lost its file to the one before.
-        prune(&series[3], 1).unwrap();
+        prune(&series[3], 1, 0).unwrap();
         assert_eq!(left(), [false, true, false, false]);
         assert!(strangers.iter().all(|file| file.exists()));
     }
@@ -103,7 +111,7 @@ mod tests {
                 for file in &files {
                     scope.spawn(|| {
                         start.wait();
-                        prune(file, 1).unwrap();
+                        prune(file, 1, 0).unwrap();
                     });
                 }
             });
