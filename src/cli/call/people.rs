@@ -183,7 +183,7 @@ pub(crate) fn explain(
         }
     };
     let message = match outcome {
-        // The message is of the last try alone.
+        // The message is of the last try alone, which a replica of 0.5.0 does not say.
         Outcome::Unknown => {
             message.replace("the operation was not executed", "this try was not executed")
         }

@@ -230,7 +230,7 @@ fn row(failure: Failure) -> Row {
         Failure::Refused(Refusal::StorageFull) => Row {
             code: Code::ResourceExhausted,
             reason: "STORAGE_FULL",
-            message: "this replica's disk is full; the operation was not executed".to_owned(),
+            message: "this replica's disk is full; this try was not executed".to_owned(),
             metadata: vec![outcome(false)],
         },
         Failure::Refused(Refusal::DisksShort { replicas }) => {
@@ -518,7 +518,8 @@ fn outcome(sent: bool) -> (&'static str, String) {
 }
 
 fn in_words(sent: bool) -> &'static str {
-    if sent { "the operation may have been executed" } else { "the operation was not executed" }
+    // A client shows this text, although an earlier try of its call can have been executed.
+    if sent { "the operation may have been executed" } else { "this try was not executed" }
 }
 
 fn reason_of(violation: &Violation) -> &'static str {

@@ -278,7 +278,7 @@ fn every_failure() -> Vec<Expected> {
         (
             unavailable(Unavailable::Removed, false),
             (Code::Unavailable, "REMOVED", "outcome=not_executed"),
-            "this replica cannot answer: r1 and r2 are silent; the operation was not executed",
+            "this replica cannot answer: r1 and r2 are silent; this try was not executed",
         ),
         (
             Failure::HandlerUnfinished { queue: "stock".into(), id: 7 },
@@ -341,7 +341,7 @@ fn every_failure() -> Vec<Expected> {
         (
             Failure::Refused(Refusal::StorageFull),
             (Code::ResourceExhausted, "STORAGE_FULL", "outcome=not_executed"),
-            "this replica's disk is full; the operation was not executed",
+            "this replica's disk is full; this try was not executed",
         ),
         (
             crowded(false),
@@ -380,12 +380,12 @@ fn every_failure() -> Vec<Expected> {
                 "outcome=not_executed waited_ms=90 waiting_for=acks of r1",
             ),
             "the deadline came after 90.5ms of waiting for acks of r1; \
-                 the operation was not executed",
+                 this try was not executed",
         ),
         (
             unavailable(Unavailable::NoView, false),
             (Code::Unavailable, "NO_VIEW", "outcome=not_executed"),
-            "this replica cannot answer: r1 and r2 are silent; the operation was not executed",
+            "this replica cannot answer: r1 and r2 are silent; this try was not executed",
         ),
         (
             unavailable(
@@ -436,7 +436,7 @@ fn every_failure() -> Vec<Expected> {
                 false,
             ),
             (Code::FailedPrecondition, "UPGRADE_UNDER_WAY", "outcome=not_executed waiting_for=1"),
-            "this replica cannot answer: r1 and r2 are silent; the operation was not executed",
+            "this replica cannot answer: r1 and r2 are silent; this try was not executed",
         ),
         (
             unavailable(
@@ -444,12 +444,12 @@ fn every_failure() -> Vec<Expected> {
                 false,
             ),
             (Code::Unavailable, "UPGRADE_UNDER_WAY", "outcome=not_executed waiting_for=1"),
-            "this replica cannot answer: r1 and r2 are silent; the operation was not executed",
+            "this replica cannot answer: r1 and r2 are silent; this try was not executed",
         ),
         (
             unavailable(Unavailable::ClocksDiffer, false),
             (Code::Unavailable, "CLOCKS_DIFFER", "outcome=not_executed"),
-            "this replica cannot answer: r1 and r2 are silent; the operation was not executed",
+            "this replica cannot answer: r1 and r2 are silent; this try was not executed",
         ),
         (
             Failure::Invalid(vec![Violation::OutOfRange {
