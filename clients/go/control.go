@@ -81,8 +81,8 @@ type FlowChange struct {
 	Skipped uint64
 }
 
-// CancelFlow cancels a job and its descendants, also those that start meanwhile. By key, it cancels all live jobs with that key.
-// A dead job that has failed becomes cancelled too; by key, only if none is live. Dead descendants stay as they are.
+// CancelFlow cancels a job and its descendants, also those that start meanwhile. By key, it cancels all jobs with that key.
+// A dead job that has failed becomes cancelled too. Dead descendants stay as they are.
 // It needs FTQueue 0.6.0, and the permission manage on each queue of the flow. It fails with [ErrNotFound] if there is no such job.
 func (c *Client) CancelFlow(ctx context.Context, job JobRef) (sum FlowChange, err error) {
 	scopes, err := c.scopesToChange(ctx, job, false)

@@ -1733,7 +1733,7 @@ const (
 	// The same, and delayed items become ready at once. Those keep their count of attempts.
 	ActionRetryNow Action = 2
 	// Items become dead, with the error "cancelled". Their leases no longer count. An integer of QPush can be cancelled only
-	// once it was handed out. From 0.6.0 on, a dead item that has failed gets that error too, and no second failure handler.
+	// once it was handed out. From 0.6.0 on, a dead item that has failed gets that word before its error, and no second handler.
 	ActionCancel Action = 3
 	// Items are removed.
 	ActionRemove Action = 4

@@ -165,11 +165,10 @@ func (f *Fake) changeFlow(r *api.ChangeFlowRequest) (*api.ChangeFlowResponse, er
 		named, own, theirs = named[len(named)-1:], api.ActionRetry, api.ActionRetry
 	}
 	response := new(api.ChangeFlowResponse)
-	hasLive := slices.ContainsFunc(named, func(j *job) bool { return j.State != api.StateDead })
 	skips := func(j *job, action api.Action) bool {
-		// Of the dead jobs, a cancel changes only the newest root, and only if no root is live.
+		// Of the dead jobs, a cancel changes only the roots.
 		if action == api.ActionCancel {
-			return j.State == api.StateDead && (hasLive || j != named[len(named)-1])
+			return j.State == api.StateDead && !slices.Contains(named, j)
 		}
 		isSkipped := action == api.ActionRetry && j.State == api.StateDead && f.isDuplicate(j, nil)
 		if isSkipped {
@@ -178,8 +177,7 @@ func (f *Fake) changeFlow(r *api.ChangeFlowRequest) (*api.ChangeFlowResponse, er
 		return isSkipped
 	}
 	for _, j := range named {
-		keepsRoot := skips(j, own)
-		if keepsRoot && own == api.ActionRetry {
+		if skips(j, own) {
 			continue
 		}
 		if r.Action == api.FlowActionRestart {
@@ -202,7 +200,7 @@ func (f *Fake) changeFlow(r *api.ChangeFlowRequest) (*api.ChangeFlowResponse, er
 			j.Saved, j.children, j.results, j.allowsSiblings = &api.Saved{Version: j.Saved.Version}, api.Children{}, nil, false
 			j.hasWaited = false
 		}
-		if !keepsRoot && f.act(j, own, true) {
+		if f.act(j, own, true) {
 			response.Jobs++
 		}
 	}

@@ -113,7 +113,8 @@ func (f *Fake) act(j *job, action api.Action, isHandled bool) bool {
 			f.die(j, api.CauseCancelled, f.now, isHandled)
 		}
 	case action == api.ActionCancel && j.cause == api.CauseFailed:
-		j.LastError, j.cause, j.hasFailed = "cancelled", api.CauseCancelled, false
+		j.LastError = strings.TrimSuffix("cancelled; last error: "+j.LastError, "; last error: ")
+		j.cause, j.hasFailed = api.CauseCancelled, false
 	case action != api.ActionCancel && isDead:
 		if f.isOutdatedHandler(j) {
 			return false

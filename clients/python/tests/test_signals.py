@@ -123,7 +123,8 @@ def test_a_signal_that_fits_is_not_dropped(ftqueue_fake, app, hint, sent, got):
     assert seen == [got]
 
 
-def test_a_retry_waits_again_if_the_timeout_was_the_cause_of_death(either, app):
+@pytest.mark.parametrize("cancels", [False, True])
+def test_a_retry_waits_again_if_the_timeout_was_the_cause_of_death(either, app, cancels):
     timeouts, steps = [0], []
 
     @app.task(keep_result=60)
@@ -135,6 +136,7 @@ def test_a_retry_waits_again_if_the_timeout_was_the_cause_of_death(either, app):
     while order.status(id).state != "dead":
         either.run(app, raise_errors=False)
     timeouts[0] = 3600
+    assert not cancels or order.cancel(id) == 1
     assert order.retry(id) == 1
     either.run(app, raise_errors=False)
     assert (order.status(id).state, order.status(id).error) == ("waiting", "")

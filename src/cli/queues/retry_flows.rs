@@ -55,7 +55,8 @@ async fn look_up(client: &Client, (queue, id): &Place) -> Result<Node, CallError
         found => found?.answer,
     };
     let is_dead = job.state == ItemState::Dead;
-    let is_cancelled = is_dead && job.last_error == "cancelled";
+    let is_cancelled =
+        is_dead && job.last_error.split("; last error: ").next() == Some("cancelled");
     Ok(Node { parent: parent_of(&job), is_dead, is_cancelled })
 }
 

@@ -196,8 +196,8 @@ export class Task<A extends object, R = void> {
   }
 
   /**
-   * Cancels a job, or all live ones with a key, and their live descendants unless `children` is false. Returns how many jobs those were.
-   * A dead job that has failed becomes cancelled too. By key, that needs `children`, and that no job with the key is live.
+   * Cancels a job, or all with a key, and their live descendants unless `children` is false. Returns how many jobs those were.
+   * A dead job that has failed becomes cancelled too. By key, that needs `children`.
    * After a `CallError`, call it again.
    */
   async cancel(

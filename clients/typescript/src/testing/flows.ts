@@ -74,12 +74,10 @@ export function changeFlow(store: Store, request: api.ChangeFlowRequest): object
   const { action } = request;
   demand(action, "action", "must be an action, such as ACTION_CANCEL");
   const total = { jobs: 0, descendants: 0, gone: 0, skipped: 0 };
-  const roots = named(store, request);
-  const onlyDead = roots.every(isDead) ? roots.at(-1) : undefined;
-  for (const root of roots.slice(action === "ACTION_CANCEL" ? 0 : -1)) {
+  for (const root of named(store, request).slice(action === "ACTION_CANCEL" ? 0 : -1)) {
     const below = descendants(store, root);
     if (action === "ACTION_CANCEL") {
-      if (!isDead(root) || root === onlyDead) total.jobs += Number(act(store, root, action));
+      total.jobs += Number(act(store, root, action));
       // Only the job itself gets a failure handler.
       total.descendants += below.filter((job) => !isDead(job) && act(store, job, action, false)).length;
     } else if (isDead(root) && isDuplicate(store, root)) {

@@ -69,7 +69,8 @@ export function act(store: Store, job: Stored, action: api.ChangeItemsRequest["a
     store.remove(job);
   } else if (action === "ACTION_CANCEL") {
     if (isDead(job) && job.cause !== "CAUSE_FAILED") return false;
-    job.item.lastError = "cancelled";
+    const last = isDead(job) && job.item.lastError;
+    job.item.lastError = last ? `cancelled; last error: ${last}` : "cancelled";
     if (isDead(job)) {
       job.cause = "CAUSE_CANCELLED";
       return true;

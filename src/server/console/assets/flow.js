@@ -61,7 +61,7 @@ export function flowFinding(item, { tree }) {
     };
   }
   if (stateOf(item) !== "dead" || live + dead + removed === 0) return undefined;
-  const cancelled = item.lastError === "cancelled";
+  const cancelled = item.lastError?.split("; last error: ")[0] === "cancelled";
   const also = dead > 0 && `; ${count(dead)} of ${children(all)} ${dead === 1 ? "is" : "are"} dead`;
   return {
     level: cancelled ? "note" : "warning",

@@ -216,7 +216,7 @@ function finding(queue, item) {
         advice: item.lastError ? `It has had ${attempts}, and waits for the next one.` : "It waits for its due time.",
       };
     case "dead":
-      if (item.lastError === "cancelled") {
+      if (item.lastError?.split("; last error: ")[0] === "cancelled") {
         return {
           level: "note",
           headline: `Job ${item.id} was cancelled`,

@@ -98,8 +98,7 @@ def change_flow(store: Store, request: pb.ChangeFlowRequest) -> dict[str, Any]:
     named = store.named(request.queue, request.id, request.key, request.key_scope)
     if request.action == request.ACTION_CANCEL:
         below = [it for entry in named for it in _below(entry) if it.status != "dead"]
-        roots = [it for it in named if it.status != "dead"] or named[-1:]
-        counts = {"jobs": change("cancel", roots), "descendants": change("cancel", below)}
+        counts = {"jobs": change("cancel", named), "descendants": change("cancel", below)}
         for entry in below:
             entry.failure = None
         return counts

@@ -93,7 +93,8 @@ def change(
             if entry.is_outdated:
                 store.remove(entry, is_replaced=True)
         elif action == "cancel" and entry.cause == "failed":
-            entry.item.last_error = entry.cause = "cancelled"
+            entry.cause, last = "cancelled", entry.item.last_error
+            entry.item.last_error = f"cancelled; last error: {last}" if last else "cancelled"
         elif action != "cancel" and entry.status == "dead" and not entry.is_outdated_handler:
             entry.item.attempts, entry.expiry, entry.cause = 0, math.inf, ""
             entry.item.ClearField("expire_time")

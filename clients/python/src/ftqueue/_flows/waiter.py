@@ -36,7 +36,8 @@ class Waiter(Flow):
     def wait_for(self, name: str, timeout: Seconds | None, hint: Any) -> Steps[Any]:
         late = f"the signal {name!r} has not come in time"
         with self._calling("wait", name) as entry:
-            if "timed_out" in entry and not self._log.is_behind and self._job.item.last_error == late:
+            died_of = self._job.item.last_error.removeprefix("cancelled; last error: ")
+            if "timed_out" in entry and not self._log.is_behind and died_of == late:
                 # The job has died of this timeout, and was retried. The same outcome would only kill it again.
                 del entry["timed_out"]
                 entry.pop("until", None)

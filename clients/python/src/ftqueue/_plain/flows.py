@@ -136,9 +136,8 @@ def send_signal(
 def cancel_flow(
     session: Session, queue: str, id: int | None = None, *, key: str | None = None, key_scope: str = ""
 ) -> Steps[int]:
-    """Cancels a job, or all live ones with a key, and their live descendants. Returns how many jobs that were.
+    """Cancels a live or failed job, or all with a key, and their live descendants. Returns how many jobs that were.
 
-    A dead job that has failed becomes cancelled too; by key, only if none is live.
     With `key_scope`, jobs of other scopes are left out. After an error, call it again.
 
     Raises:

@@ -253,9 +253,9 @@ class Task(Generic[P]):
         return await run_async(self._signal(job, name, value, request_id))
 
     def cancel(self, id: int | None = None, *, key: str | None = None, with_children: bool = True) -> int:
-        """Cancels the job with this id, or all live ones with this key. Returns how many jobs that were.
+        """Cancels the job with this id, or all with this key. Returns how many jobs that were: 0 if none is left.
 
-        A dead job that has failed becomes cancelled too. By key, that needs `with_children`, and that none is live.
+        A dead job that has failed becomes cancelled too. By key, that needs `with_children`.
 
         Args:
             with_children: Also their descendants, as `Client.cancel_flow` does. Otherwise those go on.

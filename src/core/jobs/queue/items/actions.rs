@@ -4,7 +4,7 @@ use super::error::Error;
 use super::item_record::{ItemRecord, ItemState, Stop};
 use super::value::Value;
 use super::{Now, StoredQueue};
-use crate::model::operation::work::{Cause, Mailbox, State};
+use crate::model::operation::work::{Mailbox, State};
 use crate::model::types::Level;
 
 impl StoredQueue {
@@ -98,11 +98,13 @@ impl StoredQueue {
 
     /// A dead job that has failed counts as cancelled, so that no retry of the failed jobs revives it. It gets no second handler.
     pub(in crate::core::jobs::queue) fn cancel_failed(&mut self, id: u64, now: Now) -> bool {
-        let has_failed =
-            |it: &ItemRecord| it.state() == State::Dead && it.cause() == Some(Cause::Failed);
-        let cancel = |record: &mut ItemRecord| record.error = Error::Cancelled;
+        // After a retry, a flow reads in this text what it has died of.
+        let cancel = |record: &mut ItemRecord| {
+            let told = record.error.told_text();
+            record.error = told.map_or(Error::Cancelled, |it| Error::CancelledAfter(it.into()));
+        };
         now.level >= Level::SIGNALS
-            && self.record(id).is_some_and(|it| has_failed(&it))
+            && self.record(id).is_some_and(|it| it.is_dead_of_failure())
             && self.with_work(|work, ready| work.change(ready, id, cancel)).is_some()
     }
 }

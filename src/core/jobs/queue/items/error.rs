@@ -20,6 +20,8 @@ pub(in crate::core::jobs::queue) enum Error {
     /// It expired after an attempt of which this was told.
     ExpiredAfter(Arc<str>),
     Cancelled,
+    /// It was cancelled when it was dead already, of what was told.
+    CancelledAfter(Arc<str>),
     /// No error, but why a job has not begun.
     BehindFlow,
     /// The same for one whose key a job has had whose failure handler is about to run.
@@ -119,6 +121,7 @@ impl Error {
             Self::NotKept => NOT_KEPT.into(),
             Self::Expired => EXPIRED.into(),
             Self::Cancelled => "cancelled".into(),
+            Self::CancelledAfter(error) => format!("cancelled; last error: {error}").into(),
             Self::BehindFlow => "waits for the earlier flow with its key and group".into(),
             Self::BehindKey | Self::BehindHandler(_) => {
                 "waits for a failure handler to finish".into()
@@ -134,7 +137,9 @@ impl Error {
     /// What a worker said, if it has that.
     pub(in crate::core::jobs::queue) fn told_text(&self) -> Option<&str> {
         match self {
-            Self::Told(error) | Self::ExpiredAfter(error) => Some(error),
+            Self::Told(error) | Self::ExpiredAfter(error) | Self::CancelledAfter(error) => {
+                Some(error)
+            }
             Self::Outdated(error) if !error.is_empty() => Some(error),
             _ => None,
         }
@@ -145,6 +150,7 @@ impl Error {
         match self {
             Self::Told(_) => Self::NotKept,
             Self::ExpiredAfter(_) => Self::Expired,
+            Self::CancelledAfter(_) => Self::Cancelled,
             Self::Outdated(_) => Self::Outdated("".into()),
             other => other.clone(),
         }
@@ -169,6 +175,7 @@ impl Error {
             Self::Outdated(_) => OUTDATED_AFTER,
             Self::BehindKey => 14,
             Self::BehindStop => 15,
+            Self::CancelledAfter(_) => CANCELLED_AFTER,
         });
         if let Self::BehindHandler(id) = self {
             writer.u64(*id);
@@ -202,6 +209,7 @@ impl Error {
             OUTDATED_AFTER if !rest.is_empty() => Self::Outdated(text()?),
             14 => Self::BehindKey,
             15 => Self::BehindStop,
+            CANCELLED_AFTER => Self::CancelledAfter(text()?),
             _ => return Err(Malformed("an item's error is unknown")),
         })
     }
@@ -219,6 +227,7 @@ impl Error {
 const TOLD: u8 = 2;
 const EXPIRED_AFTER: u8 = 6;
 const OUTDATED_AFTER: u8 = 13;
+const CANCELLED_AFTER: u8 = 16;
 /// The tag that an id follows.
 const BEHIND_HANDLER: u8 = 11;
 
@@ -226,7 +235,7 @@ const BEHIND_HANDLER: u8 = 11;
 fn split<'a>(reader: &mut Reader<'a>) -> Result<(u8, &'a [u8]), Malformed> {
     let tag = reader.u8()?;
     let length = match tag {
-        TOLD | EXPIRED_AFTER | OUTDATED_AFTER => reader.count(MAX_ERROR)?,
+        TOLD | EXPIRED_AFTER | OUTDATED_AFTER | CANCELLED_AFTER => reader.count(MAX_ERROR)?,
         BEHIND_HANDLER => size_of::<u64>(),
         _ => 0,
     };

@@ -298,12 +298,16 @@ impl ItemRecord {
         match self.error {
             Error::Outdated(_) => Some(Cause::Cancelled),
             _ if self.state() != State::Dead => self.source().map(|_| Cause::Failed),
-            Error::Cancelled => Some(Cause::Cancelled),
+            Error::Cancelled | Error::CancelledAfter(_) => Some(Cause::Cancelled),
             Error::Expired | Error::ExpiredAfterLease | Error::ExpiredAfter(_) => {
                 Some(Cause::Expired)
             }
             _ => Some(Cause::Failed),
         }
+    }
+
+    pub(in crate::core::jobs::queue) fn is_dead_of_failure(&self) -> bool {
+        self.state() == State::Dead && self.cause() == Some(Cause::Failed)
     }
 
     pub(in crate::core::jobs::queue) fn set_past(&mut self, past: Past) {
@@ -380,6 +384,10 @@ impl ItemRecord {
             Error::BehindHandler(id) => [10, *id].into_iter().for_each(|word| digest.add(word)),
             Error::Outdated(error) => {
                 digest.add(11);
+                digest.add_bytes(error.as_bytes());
+            }
+            Error::CancelledAfter(error) => {
+                digest.add(14);
                 digest.add_bytes(error.as_bytes());
             }
             Error::ExpiredAfter(error) => {

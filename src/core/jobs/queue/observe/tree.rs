@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::core::jobs::queue::items::item_record::ItemRecord;
-use crate::core::jobs::queue::items::scopes::Key;
+use crate::core::jobs::queue::items::keys::Hold;
+use crate::core::jobs::queue::items::scopes::{Key, Scope};
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::Name;
 use crate::model::operation::work::limits::MAX_TOUCHED;
@@ -103,20 +104,31 @@ impl Queues {
         Slice { next: Some(walk), ..slice }
     }
 
-    /// The root of a flow, with its state. One that has left has none, and counts while it has children. With `live_after`, a key
-    /// gives its jobs that are not dead one by one, by rising id.
+    /// The root of a flow, with its state. One that has left has none, and counts while it has children. With `cancels_after`, a key
+    /// gives the jobs that a cancel changes one by one, by rising id.
     pub(crate) fn root_of(
         &self,
         name: &Name,
         by: &By,
-        live_after: Option<u64>,
+        cancels_after: Option<u64>,
     ) -> Option<(Link, Option<State>)> {
         let (queue, its) = (self.id_of(name)?, self.named(name)?);
-        let id = match (by, live_after) {
+        let id = match (by, cancels_after) {
             (By::Id(id), _) => *id,
             (_, None) => its.find(by, self.clock)?.id,
             (_, Some(after)) => {
-                its.live_with(&Key::of(by)?).take(MAX_TOUCHED).filter(|id| *id > after).min()?
+                let key = Key::of(by)?;
+                let dead = its.keys()?.newest_first(&key, Hold::Dead).take(MAX_TOUCHED);
+                let failed = dead
+                    .take_while(|id| *id > after)
+                    .filter_map(|id| Some((id, its.record(id)?)))
+                    .take_while(|(_, it)| key.scope == Scope::NONE || !it.is_superseded())
+                    .filter_map(|(id, it)| it.is_dead_of_failure().then_some(id));
+                its.live_with(&key)
+                    .take(MAX_TOUCHED)
+                    .filter(|id| *id > after)
+                    .chain(failed)
+                    .min()?
             }
         };
         let (root, state) = (Link { queue, id }, its.state_of(id).map(|(state, _)| state));

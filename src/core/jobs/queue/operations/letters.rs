@@ -130,6 +130,9 @@ impl Queues {
         (letter.arriving.lease, letter.arriving.error) =
             (self.last_lease + 1, record.error.clone());
         letter.arriving.set_worker(record.worker().cloned());
+        if record.is_superseded() {
+            letter.arriving.supersede();
+        }
         Some((to, letter))
     }
 }

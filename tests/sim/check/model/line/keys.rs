@@ -20,7 +20,7 @@ impl Known {
     /// Whether a dead job was neither cancelled nor has expired.
     pub(super) fn has_failed(&self) -> bool {
         let error = self.error.as_deref().unwrap_or_default();
-        error != "cancelled"
+        !error.starts_with("cancelled")
             && !self.is_outdated_handler()
             && !(self.has_expired && error.starts_with("expired"))
     }

@@ -583,7 +583,10 @@ impl Line {
             (ItemAction::Cancel, State::Dead)
                 if self.level >= Level::SIGNALS && item.has_failed() =>
             {
-                (item.error, item.ended) = (Some("cancelled".into()), 0);
+                let told = item.error.as_deref().filter(|it| *it != "lease ended");
+                let text =
+                    told.map_or("cancelled".into(), |it| format!("cancelled; last error: {it}"));
+                (item.error, item.ended) = (Some(text.into()), 0);
                 self.seen.push("failed_cancelled");
             }
             (ItemAction::Cancel | ItemAction::CancelQuietly, state) => {

@@ -20,6 +20,7 @@ impl Line {
             lease,
             error: item.error.clone(),
             ended: item.ended,
+            is_superseded: item.is_superseded,
             worker: item.worker.clone(),
             past: Past { source: Some(source), ..item.past.clone() },
             ..item.anew()

@@ -28,6 +28,7 @@ impl Known {
 
     pub(crate) fn outdate_handler(&mut self) {
         let told = self.error.as_deref().filter(|it| !["cancelled", "lease ended"].contains(it));
+        let told = told.map(|it| it.trim_start_matches("cancelled; last error: "));
         let text =
             told.map_or_else(|| OUTDATED.into(), |it| format!("{OUTDATED}; last error: {it}"));
         (self.error, self.ended) = (Some(text.into()), 0);

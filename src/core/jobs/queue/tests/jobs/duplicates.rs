@@ -178,7 +178,7 @@ fn a_superseded_job_answers_again_after_its_retry_and_an_earlier_job_supersedes_
 #[test]
 fn a_failed_job_can_be_cancelled_once_except_in_an_old_log() {
     for (level, counts, error) in
-        [(Level::SIGNALS, [1, 0], "cancelled"), (Level::SNOOZE, [0, 0], "1")]
+        [(Level::SIGNALS, [1, 0], "cancelled; last error: 1"), (Level::SNOOZE, [0, 0], "1")]
     {
         let queues = &mut lean_at(level, 1 << 30);
         bury(queues, keyed());
@@ -188,6 +188,9 @@ fn a_failed_job_can_be_cancelled_once_except_in_an_old_log() {
                 Ok(JobReply::Changed(count))
             );
         }
-        assert_eq!(listed(queues, "q")[0].last_error.as_deref().map(str::trim), Some(error));
+        assert_eq!(
+            listed(&mut again(queues), "q")[0].last_error.as_deref().map(str::trim),
+            Some(error)
+        );
     }
 }
