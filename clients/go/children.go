@@ -327,7 +327,7 @@ func readResults[R any](ctx context.Context, job *Job, reading, saved *entry, la
 			}
 			var typed R
 			if err := job.Client().unmarshal(result.Value, &typed); err != nil {
-				return counts, job.mismatch(ctx, "the result of child %s does not fit: %w", result.Child, err)
+				return counts, job.unfitResult(ctx, result.Child, err)
 			}
 			take(index, typed)
 			reading.Got += 1 - result.Siblings

@@ -1,6 +1,7 @@
 package ftqueue_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -96,6 +97,28 @@ func TestDeployLeavesAJobToOtherCodeForADay(t *testing.T) {
 	s.rewrite(`"mismatch":\d+`, fmt.Sprint(`"mismatch":`, time.Now().Add(-24*time.Hour).Unix()))
 	s.drain()
 	s.isDead(id, "code changed")
+}
+
+func TestAParentWaitsForCodeThatCanReadItsChildsResult(t *testing.T) {
+	old, fake := onFake(t)
+	s, isNew := old.switched(), false
+	price := ftqueue.NewResultTask[number, float64]("price", ftqueue.Queue(s.queue))
+	price.Handle(s.worker, func(context.Context, *ftqueue.Job, number) (float64, error) { return 1.5, nil })
+	id := s.send(s.task("book", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
+		err := ftqueue.Spawn(ctx, job, "prices", price.Each([]number{{1}}))
+		if err == nil && isNew {
+			_, err = ftqueue.Join[float64](ctx, job)
+		} else if err == nil {
+			_, err = ftqueue.Join[int](ctx, job)
+		}
+		return 0, cmp.Or(err, ftqueue.Snooze(time.Hour, "has passed"))
+	}), 0)
+	s.drain()
+	s.isOffered(id, "waits for a worker with other code: the result of child 0 does not fit")
+	isNew = true
+	fake.Advance(time.Minute)
+	s.drain()
+	s.isOffered(id, "has passed")
 }
 
 func TestAFlowThatWakesAfterDaysStillWaitsForItsTask(t *testing.T) {

@@ -41,8 +41,24 @@ var executableHash = sync.OnceValue(func() string {
 // mismatch ends a run that does not fit the checkpoint. That is a mistake if this code wrote it.
 // Otherwise the job waits a day for a worker that fits.
 func (j *Job) mismatch(ctx context.Context, format string, args ...any) error {
+	if code := j.flow.Code; code != "" && code == codeVersion() {
+		return j.mistake(format, args...)
+	}
+	return j.differs(ctx, format, args...)
+}
+
+// unfitResult is a mismatch of a child's result. Other code can have written that, whichever wrote the checkpoint.
+func (j *Job) unfitResult(ctx context.Context, child string, err error) error {
+	end := j.mismatch
+	if j.Client().hasDefaults() {
+		end = j.differs
+	}
+	return end(ctx, "the result of child %s does not fit: %w", child, err)
+}
+
+func (j *Job) differs(ctx context.Context, format string, args ...any) error {
 	f := &j.flow
-	if j.decide(nil) != nil || len(f.Log) == 0 || (f.Code != "" && f.Code == codeVersion()) {
+	if j.decide(nil) != nil || len(f.Log) == 0 {
 		return j.mistake(format, args...)
 	}
 	if f.Mismatch == 0 {
