@@ -1,11 +1,13 @@
 """The app of test_workers.py."""
 
 import ctypes
+import multiprocessing
 import os
 import signal
 import subprocess
 import sys
 import time
+from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
 import ftqueue
@@ -37,6 +39,12 @@ def convert(job, rejects):
     program = "import os, time; print(os.getpgrp()); time.sleep(600)"
     if subprocess.run([sys.executable, "-uc", program], check=not rejects).returncode:
         raise ftqueue.Reject("bad input")
+
+
+@app.task(max_attempts=2)
+def resize(job):
+    with ProcessPoolExecutor(1, multiprocessing.get_context("fork")) as pool:
+        pool.submit(exec, "import os, time; print(os.getpgrp(), flush=True); time.sleep(600)").result()
 
 
 @app.task

@@ -71,10 +71,10 @@ def test_a_signal_to_the_whole_group_lets_jobs_finish(worker, client, tmp_path):
     assert [(item.id, item.attempts) for item in client.list_items("default")] == [(2, 0)]
 
 
-@pytest.mark.parametrize("rejects", [False, True])
+@pytest.mark.parametrize(("task", "arguments"), [("convert", [False]), ("convert", [True]), ("resize", [])])
 @pytest.mark.parametrize(("processes", "number"), [(0, signal.SIGINT), (0, signal.SIGTERM), (1, signal.SIGTERM)])
-def test_a_signal_that_also_ends_the_subprocess_of_a_job_costs_no_attempt(client, rejects, processes, number):
-    slow_app.convert.send(rejects)
+def test_a_signal_that_also_ends_the_subprocess_of_a_job_costs_no_attempt(client, task, arguments, processes, number):
+    getattr(slow_app, task).send(*arguments)
     with start("--processes", str(processes), start_new_session=True) as process:
         # A supervisor's child has a group of its own.
         for group in {process.pid, int(process.stdout.readline())}:

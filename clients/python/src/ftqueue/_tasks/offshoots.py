@@ -176,6 +176,8 @@ def _submit_to_thread(offshoots: Offshoots, submit: Any, pool: Any, call: Any, /
 
 def _submit_to_process(offshoots: Offshoots, submit: Any, pool: Any, /, *args: object, **kwargs: object) -> object:
     offshoots._pools.use(pool)
+    # The pool starts its processes outside the job, or has them already.
+    offshoots.has_started_a_process = True
     return _submit(offshoots, submit, pool, *args, **kwargs)
 
 
