@@ -17,6 +17,7 @@ import (
 //   - worker/…, whose push time is its last sign of life: release, and the queues that it serves
 //   - stored/…, for each queue that a release has stored: queue, release, schedules and patterns
 //   - setting/…, for each declared setting: queue, setting, and the value that it had before
+//   - deleted/…, for each deleted schedule until its jobs are settled: queue, task, group, job_key, fired in ms, and successor
 //   - tasks/…, for each queue: a [taskNote], which read skips
 //   - moves/tasks: the app's [places], which read skips too
 type register struct {
@@ -33,6 +34,11 @@ type note struct {
 	Patterns  []string        `json:"patterns,omitzero"`
 	Setting   string          `json:"setting,omitzero"`
 	Value     json.RawMessage `json:"value,omitzero"`
+	Task      string          `json:"task,omitzero"`
+	Group     string          `json:"group,omitzero"`
+	JobKey    string          `json:"job_key,omitzero"`
+	Fired     int64           `json:"fired,omitzero"`
+	Successor string          `json:"successor,omitzero"`
 
 	id   uint64
 	key  string
@@ -111,6 +117,8 @@ func (n note) isWhole(kind string) bool {
 		return n.Release != "" && n.Queues != nil
 	case "stored":
 		return n.Release != "" && n.Queue != ""
+	case "deleted":
+		return n.Queue != "" && n.Task != ""
 	case "setting":
 		return n.Queue != "" && n.Setting != "" && n.Value != nil
 	}

@@ -33,7 +33,6 @@ type release struct {
 	*Worker
 	register
 	missing *missing
-	orphans orphans
 	// It ends a little after the worker stops. A note whose call was cancelled could arrive after leave, and count as a running worker.
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -47,13 +46,15 @@ type release struct {
 	undone []note
 	// Queues to store in the next round, whatever their notes say.
 	pending map[string]bool
+	// The queues that workers with other declarations serve.
+	shared []string
 	// Whether the cluster takes no notes of it, and why the last round has failed.
 	isAlone bool
 	failure string
 }
 
 func newRelease(w *Worker, m *missing) *release {
-	r := &release{Worker: w, register: newRegister(w.client), missing: m, orphans: orphans{}, claimed: w.claims(), pending: map[string]bool{}}
+	r := &release{Worker: w, register: newRegister(w.client), missing: m, claimed: w.claims(), pending: map[string]bool{}}
 	r.ctx, r.cancel = context.WithCancel(context.WithoutCancel(w.accepting))
 	context.AfterFunc(w.accepting, func() { time.AfterFunc(leaving, r.cancel) })
 	hash, code := sha256.New(), sha256.New()
@@ -163,10 +164,18 @@ func (r *release) apply(ctx context.Context, notes map[string][]note) error {
 			}
 		}
 	}
-	held := r.held(notes, claims, silent)
-	// Another release that has taken a queue over can have the task.
-	maps.DeleteFunc(r.orphans, func(o orphan, _ time.Time) bool { return newest[o.queue] != "" && newest[o.queue] != r.id })
-	r.cancelOrphans(ctx, r.orphans)
+	workers := where(notes["worker"], func(n note) bool {
+		return !slices.ContainsFunc(silent, func(gone note) bool { return gone.id == n.id })
+	})
+	held := r.held(notes, claims, workers)
+	r.shared = servedBy(where(workers, func(n note) bool {
+		return !slices.ContainsFunc(notes["release"], func(its note) bool { return its.Release == n.Release && its.Code == r.code })
+	}), claims)
+	for _, queue := range where(r.claimed, func(queue string) bool { return newest[queue] == r.id }) {
+		if err := r.settleOrphans(ctx, queue, notes["deleted"]); err != nil {
+			return err
+		}
+	}
 	for _, queue := range r.claimed {
 		stored[queue] = nil
 	}
@@ -215,17 +224,8 @@ func (r *release) apply(ctx context.Context, notes map[string][]note) error {
 
 // held returns, for each queue without workers, the subscriptions that newer releases have added to this code's. Where workers are
 // split by queue, such a release may only be restarting. So they stay until the queues of this code's tasks have workers again.
-func (r *release) held(notes map[string][]note, claims map[string][]string, silent []note) map[string][]string {
-	served, isShort := r.served(), false
-	for _, n := range notes["worker"] {
-		if len(n.Queues) == 0 {
-			// The worker note of an older library names no queues.
-			n.Queues = claims[n.Release]
-		}
-		if !slices.ContainsFunc(silent, func(gone note) bool { return gone.id == n.id }) {
-			served = append(served, n.Queues...)
-		}
-	}
+func (r *release) held(notes map[string][]note, claims map[string][]string, workers []note) map[string][]string {
+	served, isShort := slices.Concat(r.served(), servedBy(workers, claims)), false
 	for _, h := range r.handlers {
 		isShort = isShort || !slices.Contains(served, h.defaults.Queue)
 	}
@@ -248,6 +248,17 @@ func (r *release) held(notes map[string][]note, claims map[string][]string, sile
 		held[n.Queue] = append(held[n.Queue], where(n.Patterns, func(pattern string) bool { return !slices.Contains(own, pattern) })...)
 	}
 	return held
+}
+
+func servedBy(workers []note, claims map[string][]string) (queues []string) {
+	for _, n := range workers {
+		if len(n.Queues) == 0 {
+			// The worker note of an older library names no queues.
+			n.Queues = claims[n.Release]
+		}
+		queues = append(queues, n.Queues...)
+	}
+	return queues
 }
 
 // alike adds the releases that declare the same as another running one. Only one of them has a note of each queue.

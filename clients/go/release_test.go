@@ -321,6 +321,21 @@ func TestTheJobsOfARenamedCronTaskDoNotHoldUpItsGroup(t *testing.T) {
 	})
 }
 
+func TestADeployStepLeavesTheJobsOfADeletedScheduleToTheWorkers(t *testing.T) {
+	inBubble(t, func(s *site, _ *proxy) {
+		before, after := s.switched(), s.switched()
+		sweep := before.task("sweep", square, ftqueue.Group("g"))
+		before.worker.Schedule("sweep", "@yearly", sweep.With(number{}))
+		after.worker.Schedule("cleanup", "@yearly", after.task("cleanup", square, ftqueue.Group("g")).With(number{}))
+		before.drain()
+		s.send(sweep, 1)
+		s.is(after.worker.Declare(s.ctx), nil)
+		s.equal(s.settings().Dead, uint64(0))
+		after.drain()
+		s.equal(s.settings().Dead, uint64(1))
+	})
+}
+
 func TestARollbackMakesUpTheFiringThatARenamedTaskHasMissed(t *testing.T) {
 	check := func(s *site, hasRun bool) {
 		var runs []time.Time

@@ -3,6 +3,7 @@ package ftqueue
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -122,15 +123,14 @@ func (w *Worker) storedSchedules(ctx context.Context, queue string) (map[string]
 
 func (w *Worker) prune(ctx context.Context, queue string) error {
 	stored, err := w.storedSchedules(ctx, queue)
-	left := orphans{}
-	for name, schedule := range stored {
-		if err == nil && w.isLeftOver(schedule) {
-			w.noteOrphans(left, schedule)
+	names := where(slices.Sorted(maps.Keys(stored)), func(name string) bool { return w.isLeftOver(stored[name]) })
+	if err == nil && w.client.config.App != "" {
+		err = w.noteOrphans(ctx, queue, names, stored)
+	}
+	for _, name := range names {
+		if err == nil {
 			_, err = w.client.API.DeleteSchedule(ctx, api.DeleteScheduleRequest{Queue: queue, Name: name})
 		}
-	}
-	if err == nil && w.client.config.App != "" {
-		w.cancelOrphans(ctx, left)
 	}
 	return err
 }

@@ -46,7 +46,7 @@ func (r *release) takeOver(ctx context.Context, due []string, notes map[string][
 		stays := func(pattern string) bool {
 			return r.isRefused(pattern) || slices.Contains(held[queue], pattern) || (slices.Contains(before, pattern) && !matchesAny(successors, pattern))
 		}
-		undone, err := r.clear(ctx, queue, others, of("setting", queue), running, stays)
+		undone, err := r.clear(ctx, queue, others, of("setting", queue), stays)
 		if err == nil {
 			r.undone = append(r.undone, where(undone, r.isNews)...)
 			// A subscription stays while it is held, its successor is refused, or its old name is in use. So does its note.
@@ -117,10 +117,10 @@ func (r *release) store(ctx context.Context, queue string, earlier []note) error
 }
 
 // clear removes what only other releases have declared for the queue. It returns the notes that it has undone.
-func (r *release) clear(ctx context.Context, queue string, others, earlier []note, running map[string]bool, stays func(string) bool) (undone []note, err error) {
+func (r *release) clear(ctx context.Context, queue string, others, earlier []note, stays func(string) bool) (undone []note, err error) {
 	// The release that returns to an unused queue needs its keys, and freed keys never come back.
 	outdated := where(earlier, func(n note) bool { return r.settings[queue][n.Setting] == "" && (r.hasClaim(queue) || !n.keepsKeys()) })
-	if err = r.undo(ctx, r.noteOf(queue), others, outdated, running); err == nil {
+	if err = r.undo(ctx, r.noteOf(queue), others, outdated); err == nil {
 		lost := where(patternsIn(others...), func(pattern string) bool { return !slices.Contains(r.patterns(queue), pattern) && !stays(pattern) })
 		err = r.unsubscribe(ctx, queue, lost)
 	}
@@ -128,7 +128,6 @@ func (r *release) clear(ctx context.Context, queue string, others, earlier []not
 		r.config.Logger.Warn("the queue can keep old schedules and settings", "queue", queue, "error", err)
 		err = nil
 	} else if err == nil && len(others) > 0 {
-		r.cancelOrphans(ctx, r.orphans)
 		err = r.missing.store(ctx, r.keyedSchedules(queue)...)
 	}
 	return slices.Concat(others, outdated), err
@@ -160,34 +159,35 @@ func (r *release) unsubscribe(ctx context.Context, queue string, lost []string) 
 	return nil
 }
 
-func (r *release) undo(ctx context.Context, own note, others, outdated []note, running map[string]bool) error {
+func (r *release) undo(ctx context.Context, own note, others, outdated []note) error {
 	log := r.config.Logger.With("app", r.client.config.App, "queue", own.Queue)
-	// Several releases can have declared the same.
-	told := map[string]bool{}
-	var stored map[string]api.Schedule
+	var names []string
 	for _, n := range others {
-		for _, name := range where(n.Schedules, func(name string) bool { return !slices.Contains(own.Schedules, name) }) {
-			if stored == nil {
-				var err error
-				if stored, err = r.storedSchedules(ctx, own.Queue); unless(err, ErrDenied) != nil {
-					return err
-				}
-			}
-			if !slices.ContainsFunc(others, func(n note) bool { return running[n.Release] && slices.Contains(n.Schedules, name) }) {
-				if err := r.makeUp(ctx, stored[name], stored); unless(err, ErrDenied, ErrFull, ErrInvalidRequest, ErrNotFound) != nil {
-					return err
-				} else if err != nil {
-					log.Warn("a renamed schedule can have missed a firing", "schedule", name, "error", err)
-				}
-			}
-			r.noteOrphans(r.orphans, stored[name])
+		// Several releases can have declared the same.
+		names = append(names, where(n.Schedules, func(name string) bool { return !slices.Contains(own.Schedules, name) && !slices.Contains(names, name) })...)
+	}
+	if len(names) > 0 {
+		stored, err := r.storedSchedules(ctx, own.Queue)
+		if err = unless(err, ErrDenied); err == nil {
+			err = r.noteOrphans(ctx, own.Queue, names, stored)
+		}
+		if err != nil {
+			return err
+		}
+		for _, name := range names {
 			if _, err := r.api.DeleteSchedule(ctx, api.DeleteScheduleRequest{Queue: own.Queue, Name: name}); unless(err, ErrNotFound) != nil {
 				return err
 			}
-			if r.isNews(n) && !told[name] {
-				told[name] = true
+			if slices.ContainsFunc(others, func(n note) bool { return r.isNews(n) && slices.Contains(n.Schedules, name) }) {
 				log.Info("deleted a schedule that the app no longer has", "schedule", name)
 			}
+		}
+		notes, err := r.read(ctx)
+		if err == nil {
+			err = r.settleOrphans(ctx, own.Queue, notes["deleted"])
+		}
+		if err != nil {
+			return err
 		}
 	}
 	for _, n := range outdated {

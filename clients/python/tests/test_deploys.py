@@ -184,6 +184,19 @@ def test_the_jobs_of_a_renamed_cron_task_do_not_hold_up_its_group(client):
     assert [item.headers["task"] for item in client.receive("default")] == ["cleanup"]
 
 
+def test_a_deploy_step_leaves_the_jobs_of_a_deleted_schedule_to_the_workers(client):
+    before, after = ftqueue.App(name="shop"), ftqueue.App(name="shop")
+    for app, name in ((before, "sweep"), (after, "cleanup")):
+        app.task(lambda job: None, name=name, cron="0 3 29 2 *", group="g")
+    behind = Worker(before)
+    client.push("default", [client.list_schedules("default")[0].item])
+    after.declare(prune=True)
+    assert [item.state for item in client.list_items("default")] == ["ready"]
+    behind.leave()
+    Worker(after)
+    assert [item.state for item in client.list_items("default")] == ["dead"]
+
+
 @pytest.mark.parametrize(
     ("cron", "has_run", "made_up"), [("0 3 29 2 *", False, 1), ("0 3 29 2 *", True, 0), ("0 4 29 2 *", False, 0)]
 )

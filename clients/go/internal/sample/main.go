@@ -71,6 +71,12 @@ func main() {
 	if queue := os.Getenv("CRON_QUEUE"); queue != "" {
 		worker.Schedule("report", "@yearly", ftqueue.NewTask[struct{}]("report", ftqueue.Queue(queue)).With(struct{}{}))
 	}
+	for each := range strings.FieldsSeq(os.Getenv("CRONS")) {
+		name, key, _ := strings.Cut(each, ":")
+		cron := ftqueue.NewTask[struct{}](name, ftqueue.Queue("cron"), ftqueue.Key(key), ftqueue.Group(key))
+		cron.Handle(worker, func(context.Context, *ftqueue.Job, struct{}) error { return nil })
+		worker.Schedule(name, "@yearly", cron.With(struct{}{}))
+	}
 	if os.Getenv("COUNT") != "" {
 		task("count", func(context.Context, *ftqueue.Job, struct{ N int }) (any, error) { return nil, nil }, ftqueue.Topics("counted"))
 		plain("relay", func(_ context.Context, job *ftqueue.Job, _ time.Duration) error {

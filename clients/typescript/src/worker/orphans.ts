@@ -1,71 +1,119 @@
-// The jobs of a deleted schedule whose task the app lacks. No worker runs them, so they would hold up their group.
+// The jobs of a deleted schedule whose task the app lacks, as after a rename.
+// Old workers can still finish them, and can outlast the worker that deletes the schedule. So a note keeps what is needed.
 
 import { ignore, is, isOutage } from "../client/errors.js";
+import { chosenName } from "../client/names.js";
+import type { Item, Schedule } from "../generated/api.js";
 import { chunks, oneLine } from "../tasks/items.js";
 import type { Registry } from "../tasks/registry.js";
 import { pages } from "../tasks/tree.js";
-import { MINUTE } from "../time.js";
+import { type Note, newNote, type Register } from "./register.js";
 
-// For how long a leased job is looked for again. Its worker may only be giving it back.
-const PATIENCE = 5 * MINUTE;
 const WAITING = ["STATE_READY", "STATE_DELAYED"] as const;
 
-interface Search {
-  readonly queue: string;
-  readonly task: string;
-  readonly group: string;
-  readonly key: string;
-  readonly end: number;
+export class Orphans {
+  constructor(
+    private readonly app: Registry,
+    private readonly register: Register,
+  ) {}
+
+  /** Call it before these schedules are deleted, and after the app's own are stored. */
+  async note(queue: string, names: ReadonlySet<string>): Promise<void> {
+    try {
+      const stored = await this.#schedules(queue);
+      const notes = stored.flatMap((old) => {
+        const [{ headers, group, key } = {}, fired] = [old.item, Number(old.lastTime ?? 0)];
+        const task = headers?.task;
+        if (!names.has(old.name) || !task || this.#has(task) || !(fired || group)) return [];
+        const alike = stored.filter((it) => shape(it) === shape(old));
+        const fresh = alike.filter((it) => this.#declares(it) && !it.lastTime);
+        const isCertain = fresh.length === 1 && alike.filter((it) => names.has(it.name)).length === 1;
+        const fields = { queue, task, group, job_key: key, fired, successor: isCertain ? fresh[0]?.name : "" };
+        return newNote("deleted", `${queue}/${old.name}/${fired}`, fields);
+      });
+      await this.register.write(notes);
+    } catch (error) {
+      this.#refused(queue, error);
+    }
+  }
+
+  /** Call it only while no worker with other declarations serves the queue. That one could have the task. */
+  async settle(queue: string, notes: Note[]): Promise<void> {
+    for (const note of notes.filter((it) => it.queue === queue)) {
+      try {
+        if (!this.#has(note.task) && !(await this.#settle(note))) continue;
+      } catch (error) {
+        this.#refused(queue, error);
+      }
+      await this.register.remove([note]);
+    }
+  }
+
+  /** Cancels the job that it makes up, and those that hold up the group. Returns whether none is left. */
+  async #settle({ queue, task, group, job_key: key, fired, successor }: Note): Promise<boolean> {
+    const { client, logger } = this.app;
+    const filter = { states: [...WAITING, "STATE_LEASED" as const], task, group, sinceTime: group ? undefined : new Date(fired) };
+    const jobs: Item[] = [];
+    for await (const page of pages((pageToken) => client.call("FindItems", { queue, filter, pageToken })))
+      jobs.push(...page.items);
+    const unwanted = new Set(jobs.filter((job) => group && (!key || job.key === key)).map(({ id }) => id));
+    const last = jobs.find((job) => fired && Number(job.dueTime) === fired);
+    if (last?.state === "STATE_LEASED") return false;
+    if (last && (await this.#makeUp(queue, last, successor))) unwanted.add(last.id);
+    else if (last)
+      logger.warn(oneLine(`no schedule makes up job ${last.id} of ${queue}, the last firing of the missing task ${task}`));
+    let count = 0;
+    for (const ids of chunks([...unwanted], 1000))
+      count += (await client.call("ChangeItems", { queue, action: "ACTION_CANCEL", ids, states: [...WAITING] })).changed;
+    if (count) logger.warn(oneLine(`cancelled ${count} job(s) of ${queue}: the app no longer has the task ${task}`));
+    return count === unwanted.size;
+  }
+
+  async #makeUp(queue: string, { id, dueTime, saved }: Item, successor: string): Promise<boolean> {
+    const { client, logger } = this.app;
+    const item = (await this.#schedules(queue)).find((it) => it.name === successor && this.#declares(it))?.item;
+    // A new job would repeat the steps that this one has saved.
+    if (!item || saved) return false;
+    // As at a firing, the key that an earlier one has kept must not skip it.
+    const kept = { queue, key: item.key, keyScope: item.keyScope };
+    if (item.key) await client.call("FreeKey", kept).catch(ignore("PERMISSION_DENIED", "UNIMPLEMENTED"));
+    // All workers of the release do this, and the name makes it count once.
+    const request = chosenName(`firing/${queue}/${successor}/${Number(dueTime)}`);
+    try {
+      await client.call("Push", { queue, items: [{ ...item, dueTime }], request });
+    } catch (error) {
+      if (isOutage(error)) throw error;
+      return false;
+    }
+    logger.info(oneLine(`the schedule ${successor} of ${queue} makes up job ${id}`));
+    return true;
+  }
+
+  async #schedules(queue: string): Promise<Schedule[]> {
+    const stored: Schedule[] = [];
+    for await (const page of pages((pageToken) => this.app.client.call("ListSchedules", { queue, pageToken }))) {
+      stored.push(...page.schedules);
+    }
+    return stored;
+  }
+
+  #has(task: string): boolean {
+    return this.app.tasks().some(({ name }) => name === task);
+  }
+
+  #declares({ queue, name }: Schedule): boolean {
+    return this.app.schedules.some((it) => it.queue === queue && it.name === name);
+  }
+
+  #refused(queue: string, error: unknown): void {
+    if (isOutage(error)) throw error;
+    const line = `old jobs of a deleted schedule can stay in ${queue}, and hold up their group: ${error}`;
+    if (!is(error, "NOT_FOUND")) this.app.logger.warn(oneLine(line));
+  }
 }
 
-export class Orphans {
-  readonly #searches = new Set<Search>();
-
-  constructor(private readonly app: Registry) {}
-
-  /** Call it before these schedules are deleted. */
-  async note(queue: string, names: ReadonlySet<string>): Promise<void> {
-    const [{ app }, unreadable] = [this, ignore("NOT_FOUND", "PERMISSION_DENIED")];
-    for await (const page of pages((pageToken) => app.client.call("ListSchedules", { queue, pageToken }).catch(unreadable))) {
-      for (const { name, item } of page.schedules) {
-        const task = item?.headers.task;
-        if (!names.has(name) || !task || !item.group || app.tasks().some((it) => it.name === task)) continue;
-        this.#searches.add({ queue, task, group: item.group, key: item.key, end: performance.now() + PATIENCE });
-      }
-    }
-  }
-
-  /** Forgets the queues that another release has. It can have the tasks. */
-  forget(isTaken: (queue: string) => boolean): void {
-    for (const search of this.#searches) if (isTaken(search.queue)) this.#searches.delete(search);
-  }
-
-  /** Cancels those that wait. It never throws. */
-  async cancel(): Promise<void> {
-    for (const search of this.#searches) {
-      try {
-        if (performance.now() < search.end && !(await this.#cancel(search))) continue;
-      } catch (error) {
-        if (isOutage(error)) continue;
-        const what = `old jobs of the task ${search.task} can hold up the group ${search.group} of ${search.queue}`;
-        if (!is(error, "NOT_FOUND")) this.app.logger.warn(oneLine(`${what} until you cancel them: ${error}`));
-      }
-      this.#searches.delete(search);
-    }
-  }
-
-  /** Returns whether none is left. */
-  async #cancel({ queue, task, group, key }: Search): Promise<boolean> {
-    const { client, logger } = this.app;
-    const filter = { states: [...WAITING, "STATE_LEASED" as const], task, group, key };
-    let [found, count] = [0, 0];
-    for await (const page of pages((pageToken) => client.call("FindItems", { queue, filter, idsOnly: true, pageToken }))) {
-      found += page.ids.length;
-      for (const ids of chunks(page.ids, 1000))
-        count += (await client.call("ChangeItems", { queue, action: "ACTION_CANCEL", ids, states: [...WAITING] })).changed;
-    }
-    const line = `cancelled ${count} job(s) that held up the group ${group} of ${queue}: the app no longer has the task ${task}`;
-    if (count) logger.warn(oneLine(line));
-    return count === found;
-  }
+/** What a rename keeps. A spare key counts as the declared one. */
+function shape({ cron, timeZone, item }: Schedule): string {
+  const [key, spare] = [item?.key ?? "", `${item?.headers.task}:`];
+  return JSON.stringify([cron, timeZone, `${item?.body}`, item?.group, key.startsWith(spare) ? key.slice(spare.length) : key]);
 }

@@ -5,6 +5,7 @@
 // | `worker/…`  | running worker; its push is its last sign of life | `release`; `queues`, which it serves                |
 // | `stored/…`  | release that has stored a queue                  | `queue`, `release`, `schedules` by name, `patterns` |
 // | `setting/…` | declared setting                                 | `queue`, `setting`; `value`, which it had before    |
+// | `deleted/…` | deleted schedule, until orphans.ts is done with it | `queue`, `task`, `group`, `job_key`, `fired`, `successor` |
 // | `tasks/…`   | queue; `read` leaves these to renames.ts         | `tasks`; `gone`, with a time for each name          |
 // | `moves/tasks` | app; `read` leaves it to moves.ts              | for each task, its queues, each with a time         |
 
@@ -26,6 +27,7 @@ const NEEDED = {
   worker: ["release"],
   stored: ["queue", "release", "schedules"],
   setting: ["queue", "setting", "value"],
+  deleted: ["queue", "task", "fired"],
 };
 type Kind = keyof typeof NEEDED;
 
@@ -40,6 +42,12 @@ export interface Note {
   queues: string[];
   schedules: string[];
   patterns: string[];
+  task: string;
+  group: string;
+  job_key: string;
+  /** The time of the last firing, or 0. */
+  fired: number;
+  successor: string;
   /** A digest of the release's declarations. */
   code?: unknown;
   value?: unknown;
@@ -84,7 +92,7 @@ export class Register {
   /** The oldest first. It skips jobs that it does not understand. */
   async read(): Promise<Notes> {
     const [{ client }, queue] = [this.app, this.queue];
-    const notes: Notes = { release: [], worker: [], stored: [], setting: [] };
+    const notes: Notes = { release: [], worker: [], stored: [], setting: [], deleted: [] };
     const list = (pageToken: string) => client.call("ListItems", { queue, pageSize: 1000, pageToken }).catch(ignore("NOT_FOUND"));
     let [count, isDue] = [0, false];
     for await (const { items } of pages(list)) {
@@ -156,9 +164,10 @@ function addNote(notes: Notes, { id, key, body, pushTime }: Item): void {
   const fields = readObject(body);
   if (!Object.hasOwn(NEEDED, kind) || !fields || !NEEDED[kind].every((name) => name in fields)) return;
   const { release = "", queue = "", setting = "", queues = [], schedules = [], patterns = [], value, code } = fields;
-  const isValid = [[release, queue, setting], queues, schedules, patterns].every(
+  const { task = "", group = "", job_key = "", fired, successor = "" } = fields;
+  const isValid = [[release, queue, setting, task, group, job_key, successor], queues, schedules, patterns].every(
     (texts) => Array.isArray(texts) && texts.every((text) => typeof text === "string"),
   );
   const note = { id, key, time: Number(pushTime), release, queue, setting, queues, schedules, patterns, value, code };
-  if (isValid) notes[kind].push(note as Note);
+  if (isValid) notes[kind].push({ ...note, task, group, job_key, fired: Number(fired), successor } as Note);
 }

@@ -14,7 +14,6 @@ import type { Registry } from "../tasks/registry.js";
 import { declaredValues } from "../tasks/settings.js";
 import { matches } from "../tasks/subscriber.js";
 import { MINUTE } from "../time.js";
-import { makeUp } from "./firings.js";
 import type { Missing } from "./missing.js";
 import { ofOtherApps } from "./neighbours.js";
 import { Orphans } from "./orphans.js";
@@ -47,6 +46,8 @@ export class Release {
   #seen = new Set<bigint>();
   /** The notes that were undone. They can stay for another round, which the log must not repeat. */
   readonly #undone = new Set<bigint>();
+  /** The queues that workers with other declarations serve. */
+  #shared: string[] = [];
   #isAlone = false;
   /** Why the last round has failed, if it has. */
   #reason = "";
@@ -57,7 +58,7 @@ export class Release {
     private readonly missing: Missing,
   ) {
     this.#register = new Register(app);
-    this.#orphans = new Orphans(app);
+    this.#orphans = new Orphans(app, this.#register);
     this.#declarations = declarationsOf(app).filter(({ kind }) => kind !== "results");
     this.#claims = [...new Set([...worksOn, ...this.#declarations.map(({ queue }) => queue)])].sort();
     this.#pending = new Set(this.#claims);
@@ -135,8 +136,10 @@ export class Release {
     // Later releases overwrite earlier ones.
     const newest = new Map([...claims].flatMap(([it, queues]) => (running.has(it) ? queues.map((queue) => [queue, it]) : [])));
     const held = this.#held(claims, workers, notes.stored);
-    this.#orphans.forget((queue) => (newest.get(queue) ?? this.#id) !== this.#id);
-    await this.#orphans.cancel();
+    const same = notes.release.filter(({ code }) => code === this.#code).map(({ release }) => release);
+    const strangers = workers.filter(({ release }) => !same.includes(release));
+    this.#shared = servedBy(strangers, claims);
+    for (const queue of this.#claims) if (newest.get(queue) === this.#id) await this.#settle(queue, notes);
     const byQueue = Map.groupBy(notes.stored, ({ queue }) => queue);
     const due: string[] = [];
     for (const queue of new Set([...this.#claims, ...byQueue.keys()])) {
@@ -167,14 +170,16 @@ export class Release {
     await this.#register.remove(notes.release.filter(({ release }) => !needed.has(release)).slice(0, -REMEMBERED));
   }
 
+  async #settle(queue: string, notes: Notes): Promise<void> {
+    if (!this.#shared.includes(queue)) await this.#orphans.settle(queue, notes.deleted);
+  }
+
   /**
    * For a queue without workers, the subscriptions that newer releases have added to this code's. Where workers are split by queue,
    * such a release may only be restarting. So they stay until the queues of this code's tasks have workers again.
    */
   #held(claims: Map<string, string[]>, workers: Note[], stored: Note[]): Held {
-    // The worker note of an older library names no queues.
-    const theirs = workers.flatMap(({ queues, release }) => (queues.length ? queues : (claims.get(release) ?? [])));
-    const served = new Set([...this.worksOn, ...theirs]);
+    const served = new Set([...this.worksOn, ...servedBy(workers, claims)]);
     const isShort = this.app.handled().some(({ queue }) => !served.has(queue));
     const ranks = [...claims.keys()];
     const newer = stored.filter((it) => isShort && ranks.indexOf(it.release) > ranks.indexOf(this.#id));
@@ -234,7 +239,7 @@ export class Release {
       const renamed = patternsIn(before).filter((lost) => !successors.some((it) => matches(it, lost)));
       // A subscription stays while it is held, its successor is refused, or its old name is in use. So does its note.
       const spared = [...this.missing.patterns, ...held(queue), ...renamed];
-      const undone = await this.#undo(queue, othersOf(queue), notes.setting, running, spared);
+      const undone = await this.#undo(queue, othersOf(queue), notes.setting, spared);
       for (const { id } of undone) this.#undone.add(id);
       const over = undone.filter(({ patterns }) => !patterns.some((it) => spared.includes(it)));
       // A worker of another release may be storing at this moment. So its notes stay for one more round.
@@ -273,7 +278,7 @@ export class Release {
   }
 
   /** Removes what only other releases have declared for the queue. Returns the notes that it has undone. */
-  async #undo(queue: string, others: Note[], earlier: Note[], running: Set<string>, spared: string[]): Promise<Note[]> {
+  async #undo(queue: string, others: Note[], earlier: Note[], spared: string[]): Promise<Note[]> {
     const [{ app }, register] = [this, this.#register];
     const { schedules, patterns } = this.#namesIn(queue);
     const [settings, noted] = [register.settingsOf(queue), earlier.filter((note) => note.queue === queue)];
@@ -285,16 +290,12 @@ export class Release {
       app.logger.info(oneLine(`deleted the ${what} of ${queue}: the app ${app.name} no longer has it`));
     const deleted = new Set(others.flatMap((note) => note.schedules).filter((it) => !schedules.includes(it)));
     try {
-      const unserved = [...deleted].filter(
-        (name) => !others.some((it) => running.has(it.release) && it.schedules.includes(name)),
-      );
-      if (unserved.length && schedules.length) await makeUp(app, queue, unserved, schedules);
       if (deleted.size) await this.#orphans.note(queue, deleted);
       for (const name of deleted) {
         await app.client.call("DeleteSchedule", { queue, name }).catch(ignore("NOT_FOUND"));
         if (news.some((note) => note.schedules.includes(name))) tell(`schedule ${name}`);
       }
-      if (deleted.size) await this.#orphans.cancel();
+      if (deleted.size) await this.#settle(queue, await register.read());
       // A deleted one can have made a new one take a spare key.
       const keyed = app.schedules.filter((it) => it.queue === queue && it.item?.key && deleted.size);
       for (const schedule of keyed) await storeSchedule(app, schedule).catch(ignore("RESOURCE_EXHAUSTED"));
@@ -314,6 +315,11 @@ export class Release {
     }
     return [...others, ...outdated];
   }
+}
+
+function servedBy(workers: Note[], claims: Map<string, string[]>): string[] {
+  // The worker note of an older library names no queues.
+  return workers.flatMap(({ queues, release }) => (queues.length ? queues : (claims.get(release) ?? [])));
 }
 
 function patternsIn(notes: Note[]): string[] {

@@ -122,6 +122,9 @@ for (const [name, handler] of Object.entries(handlers)) {
 const { TOPIC, TOPIC_QUEUE = "team.events" } = process.env;
 if (TOPIC) app.task("event", () => {}, { queue: TOPIC_QUEUE, topics: [TOPIC] });
 if (process.env.CRON_QUEUE) app.task("report", () => {}, { queue: process.env.CRON_QUEUE }).schedule("@yearly", {});
+for (const [name, key] of process.env.CRONS?.split(" ").map((each) => each.split(":")) ?? []) {
+  app.task(name, () => {}, { queue: "cron" }).schedule("@yearly", {}, { key, group: key });
+}
 if (process.env.COUNT) {
   const parse = ({ n }) => ({ n: BigInt(n) });
   app.task("count", (_, job) => note("end", job), { topics: ["counted"], parse });

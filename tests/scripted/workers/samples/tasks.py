@@ -233,6 +233,9 @@ if "TOPIC" in os.environ:
     app.task(lambda job: None, name="event", queue=queue, topics=[os.environ["TOPIC"]])
 if "CRON_QUEUE" in os.environ:
     app.task(lambda job: None, name="report", queue=os.environ["CRON_QUEUE"], cron="@yearly")
+for name, _, key in (each.partition(":") for each in os.environ.get("CRONS", "").split()):
+    options = {"key": key, "group": key} if key else {}
+    app.task(lambda job: None, name=name, queue="cron", cron="@yearly", **options)
 if "COUNT" in os.environ:
 
     @app.task(topics="counted", strict=True)

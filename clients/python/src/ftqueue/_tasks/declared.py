@@ -168,12 +168,10 @@ class Declared:
         except NotFound:
             return
         outdated = [it.name for it in stored if MARK in it.item.headers and (queue, it.name) not in self._schedules]
-        orphans = Orphans(session, self.tasks)
         if outdated and self.app:
-            yield from orphans.note(queue, outdated)
+            yield from Orphans(session, self.app, self.tasks).note(queue, outdated, self.schedules(queue))
         for name in outdated:
             yield from queues.delete_schedule(session, queue, name)
-        yield from orphans.cancel()
         for each in self.keyed_schedules(session, queue) if outdated else ():
             yield from each.store()
 

@@ -1,67 +1,119 @@
-"""The jobs of a deleted schedule whose task the app lacks. No worker runs them, so they would hold up their group."""
+"""The jobs of a deleted schedule whose task the app lacks, as after a rename.
 
+Old workers can still finish them, and can outlast the worker that deletes the schedule. So a note keeps what is needed.
+"""
+
+import contextlib
+import dataclasses
 import logging
-import time
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
+from datetime import UTC, datetime
+from typing import Any
 
-from .._plain import find, pb, queues
+from .._plain import find, items, pb, queues
 from .._plain.session import Session
 from .._plain.steps import Steps
-from ..errors import Denied, Error, NotFound
+from ..errors import Denied, Full, InvalidRequest, NotFound, Unsupported
+from ..values import Filter, Item, Schedule
 from .arguments import HEADER
+from .register import Note, Register, new_note
 
 log = logging.getLogger("ftqueue")
-# For how many seconds a leased job is looked for again. Its worker may only be giving it back.
-_PATIENCE = 300.0
 _WAITING = ("STATE_READY", "STATE_DELAYED")
+_REFUSED = "old jobs of a deleted schedule can stay in queue %r, and hold up their group: %s"
 
 
 class Orphans:
     """`tasks` are those of the app."""
 
-    def __init__(self, session: Session, tasks: Collection[str]) -> None:
-        self._session, self._tasks = session, tasks
-        # When the search ends, by queue, task, group and key.
-        self._ends: dict[tuple[str, str, str, str], float] = {}
+    def __init__(self, session: Session, app: str, tasks: Collection[str]) -> None:
+        self._session, self._register, self._tasks = session, Register(session, app), tasks
 
-    def note(self, queue: str, names: Collection[str]) -> Steps[None]:
-        """Call it before these schedules are deleted."""
+    def note(self, queue: str, names: Collection[str], own: Collection[str]) -> Steps[None]:
+        """Call it before the schedules with these `names` are deleted, and after the app's `own` are stored."""
         try:
-            stored = yield from queues.list_schedules(self._session, queue)
-        except (NotFound, Denied):
-            return
-        for item in (each.item for each in stored if each.name in names):
-            task = item.headers.get(HEADER, "")
-            if item.group and task and task not in self._tasks:
-                self._ends[queue, task, item.group, item.key or ""] = time.monotonic() + _PATIENCE
+            stored = list((yield from queues.list_schedules(self._session, queue)))
+            deleted, notes = [it for it in stored if it.name in names], []
+            for old in deleted:
+                task, fired = old.item.headers.get(HEADER), _millis(old.last_time)
+                if not task or task in self._tasks or not (fired or old.item.group):
+                    continue
+                new = [it.name for it in stored if it.name in own and not it.last_time and _shape(it) == _shape(old)]
+                is_certain = len(new) == 1 and sum(_shape(it) == _shape(old) for it in deleted) == 1
+                fields = {"queue": queue, "task": task, "group": old.item.group or "", "job_key": old.item.key or ""}
+                more = {"fired": fired, "successor": new[0] if is_certain else ""}
+                notes.append(new_note("deleted", f"{queue}/{old.name}/{fired}", fields | more))
+            if notes:
+                yield from self._register.write(notes)
+        except NotFound:
+            pass
+        except (Denied, Full, Unsupported) as error:
+            log.warning(_REFUSED, queue, error)
 
-    def forget(self, taken: Collection[str]) -> None:
-        """Another release has these queues, and it can have the tasks."""
-        self._ends = {jobs: end for jobs, end in self._ends.items() if jobs[0] not in taken}
-
-    def cancel(self) -> Steps[None]:
-        """Cancels those that wait. It raises no `Error`."""
-        for jobs, end in list(self._ends.items()):
+    def settle(self, queue: str, notes: Iterable[Note], own: Collection[str]) -> Steps[None]:
+        """Call it only while no worker with other declarations serves the queue. That one could have the task."""
+        for note in (it for it in notes if it.fields["queue"] == queue):
             try:
-                is_done = time.monotonic() > end or (yield from self._cancel(*jobs))
-            except Error as error:
-                is_done = not error.temporary
-                if is_done and not isinstance(error, NotFound):
-                    message = "in queue %r, old jobs of the task %r can hold up the group %r until you cancel them: %s"
-                    log.warning(message, *jobs[:3], error)
-            if is_done:
-                del self._ends[jobs]
+                if note.fields["task"] not in self._tasks and not (yield from self._settle(note.fields, own)):
+                    continue
+            except NotFound:
+                pass
+            except (Denied, InvalidRequest, Unsupported) as error:
+                log.warning(_REFUSED, queue, error)
+            yield from self._register.remove([note])
 
-    def _cancel(self, queue: str, task: str, group: str, key: str) -> Steps[bool]:
-        """Returns whether none is left."""
-        wanted = pb.ItemFilter(states=[*_WAITING, "STATE_LEASED"], task=task, group=group, key=key)
-        ids, _ = yield from find.select(self._session, pb.FindItemsRequest(queue=queue, filter=wanted, ids_only=True))
+    def _settle(self, fields: dict[str, Any], own: Collection[str]) -> Steps[bool]:
+        """Cancels the job that it makes up, and those that hold up the group. Returns whether none is left."""
+        queue, task, group, fired = (fields[name] for name in ("queue", "task", "group", "fired"))
+        since = None if group else datetime.fromtimestamp(fired // 1000, UTC)
+        wanted = Filter(state=("ready", "delayed", "leased"), task=task, group=group or None, since=since)
+        jobs = list((yield from find.find_items(self._session, queue, wanted, limit=None)))
+        ids = {job.id for job in jobs if group and fields["job_key"] in ("", job.key)}
+        if last := next((job for job in jobs if fired and _millis(job.due_time) == fired), None):
+            if last.state == "leased":
+                return False
+            if fields["successor"] in own and (yield from self._make_up(queue, last, fields["successor"])):
+                ids.add(last.id)
+            else:
+                message = "no schedule makes up job %d of queue %r, the last firing of the missing task %r"
+                log.warning(message, last.id, queue, task)
         count = 0
         for at in range(0, len(ids), queues.MAX_TOUCHED):
-            some = ids[at : at + queues.MAX_TOUCHED]
+            some = sorted(ids)[at : at + queues.MAX_TOUCHED]
             request = pb.ChangeItemsRequest(queue=queue, action="ACTION_CANCEL", ids=some, states=_WAITING)
             count += (yield from self._session.call("ChangeItems", request)).changed
         if count:
-            message = "cancelled %d job(s) that held up the group %r of queue %r: the app no longer has the task %r"
-            log.warning(message, count, group, queue, task)
+            log.warning("cancelled %d job(s) of queue %r: the app no longer has the task %r", count, queue, task)
         return count == len(ids)
+
+    def _make_up(self, queue: str, job: Item, successor: str) -> Steps[bool]:
+        stored = yield from queues.list_schedules(self._session, queue)
+        item = next((it.item for it in stored if it.name == successor), None)
+        # A new job would repeat the steps that this one has saved.
+        if not item or job.saved:
+            return False
+        if item.key:
+            # As at a firing, the key that an earlier one has kept must not skip it.
+            request = pb.FreeKeyRequest(queue=queue, key=item.key, key_scope=item.key_scope)
+            with contextlib.suppress(Denied, Unsupported, NotImplementedError):
+                yield from self._session.call("FreeKey", request)
+        # All workers of the release do this, and the name makes it count once.
+        name = f"firing/{queue}/{successor}/{_millis(job.due_time)}"
+        item = dataclasses.replace(item, due_time=job.due_time)
+        try:
+            yield from items.push(self._session, queue, [item], request_id=name)
+        except (Denied, Full):
+            return False
+        log.info("schedule %r of queue %r makes up job %d", successor, queue, job.id)
+        return True
+
+
+def _shape(schedule: Schedule) -> object:
+    """What a rename keeps. A spare key counts as the declared one."""
+    item = schedule.item
+    key = (item.key or "").removeprefix(f"{item.headers.get(HEADER)}:")
+    return schedule.cron, schedule.time_zone, item.body, item.group, key
+
+
+def _millis(time: datetime | None) -> int:
+    return round(time.timestamp() * 1000) if time else 0

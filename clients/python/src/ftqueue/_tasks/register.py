@@ -6,6 +6,7 @@
 | `worker/…` | running worker, up to 64 of a release; `push_time` is its last sign of life | `release`; `queues`, which it serves |
 | `stored/…` | release that has stored a queue | `queue`, `release`; `schedules`, by name; `patterns` of its subscriptions |
 | `setting/…` | declared setting | `queue`, `setting`; `value`, which it had before |
+| `deleted/…` | deleted schedule, until `orphans` has settled its jobs | `queue`, `task`, `group`, `job_key`; `fired`, in ms; `successor` |
 | `tasks/…` | queue; `read` leaves these to `renames` | `tasks`; `gone`, with a time for each name |
 | `moves/tasks` | app; `read` leaves it to `moves` | for each task, its queues, each with a time |
 """
@@ -31,6 +32,7 @@ _FIELDS: dict[str, dict[str, type]] = {
     "worker": {"release": str},
     "stored": {"queue": str, "release": str, "schedules": list},
     "setting": {"queue": str, "setting": str, "value": object},
+    "deleted": {"queue": str, "task": str, "group": str, "job_key": str, "fired": int, "successor": str},
 }
 _MOST_READ = 20_000
 

@@ -18,7 +18,7 @@ from .._plain import queues, topics
 from .._plain.session import Session
 from .._plain.steps import Steps, run_async
 from ..errors import Denied, Error, Full, InvalidRequest, NotFound, Unsupported
-from . import events, firings, neighbours, undo
+from . import events, neighbours, undo
 from .declared import Declared, names_of
 from .missing import Missing
 from .orphans import Orphans
@@ -53,7 +53,7 @@ class Release:
         self._missing = missing
         self._declared = declared
         self._register = Register(session, declared.app)
-        self._orphans = Orphans(session, declared.tasks)
+        self._orphans = Orphans(session, declared.app, declared.tasks)
         self._works_on, self._of_tasks = list(works_on), set(of_tasks)
         self._claims = sorted({*self._works_on, *declared.queue_names()})
         self._id = _LANGUAGE + declared.digest(self._claims)
@@ -67,6 +67,8 @@ class Release:
         self._seen: set[int] = set()
         # The notes that were undone. They can stay for another round, which the log must not repeat.
         self._undone: set[int] = set()
+        # The queues that workers with other declarations serve.
+        self._shared: set[str] = set()
         self._is_alone = False
         # Why the last round has failed, if it has.
         self._reason = ""
@@ -135,8 +137,10 @@ class Release:
         claims = {note.fields["release"]: note.fields["queues"] for note in notes["release"]}
         # Later releases overwrite earlier ones.
         newest = {queue: release for release in claims if release in running for queue in claims[release]}
-        self._orphans.forget({queue for queue, release in newest.items() if release != self._id})
-        yield from self._orphans.cancel()
+        same = {it.fields["release"] for it in notes["release"] if it.fields.get("code") == self._code}
+        self._shared = _served((it for it in workers if it.fields["release"] not in same), claims)
+        for queue in (it for it in newest if newest[it] == self._id):
+            yield from self._settle(queue, notes)
         stored: dict[str, list[Note]] = {queue: [] for queue in self._claims}
         for note in notes["stored"]:
             stored.setdefault(note.fields["queue"], []).append(note)
@@ -172,16 +176,17 @@ class Release:
         unneeded = [note for note in notes["release"] if note.fields["release"] not in needed]
         yield from self._register.remove(unneeded[:-_REMEMBERED])
 
+    def _settle(self, queue: str, notes: _Notes) -> Steps[None]:
+        if queue not in self._shared:
+            yield from self._orphans.settle(queue, notes["deleted"], self._declared.schedules(queue))
+
     def _held(self, claims: dict[str, list[str]], workers: list[Note], stored: _Notes) -> _Held:
         """For each queue without workers, the subscriptions that newer releases have added to this code's.
 
         Where workers are split by queue, such a release may only be restarting. So they stay until the queues of this
         code's tasks have workers again.
         """
-        # The worker note of an older library names no queues.
-        served = set(self._works_on).union(
-            *(note.fields.get("queues") or claims.get(note.fields["release"], ()) for note in workers)
-        )
+        served = _served(workers, claims).union(self._works_on)
         held: _Held = {queue: set() for queue in stored}
         if self._of_tasks <= served:
             return held
@@ -248,7 +253,7 @@ class Release:
         for queue in () if is_early else reversed(due):
             successors = [*self._declared.patterns(queue), *gained]
             spared = self._missing.patterns() | held[queue] | self._renamed(queue, stored[queue], running, successors)
-            undone = yield from self._undo(queue, stored[queue], earlier, running, spared)
+            undone = yield from self._undo(queue, stored[queue], earlier, spared)
             self._undone.update(note.id for note in undone)
             # A subscription stays while it is held, its successor is refused, or its old name is in use. So does its note.
             over = [it for it in undone if spared.isdisjoint(it.fields.get("patterns", ()))]
@@ -274,9 +279,7 @@ class Release:
                 for name in set(names[field]).intersection(note.fields.get(field, ())):
                     log.warning(_TWICE, note.fields["queue"], kind, name, queue)
 
-    def _undo(
-        self, queue: str, stored: list[Note], earlier: list[Note], running: set[str], spared: set[str]
-    ) -> Steps[list[Note]]:
+    def _undo(self, queue: str, stored: list[Note], earlier: list[Note], spared: set[str]) -> Steps[list[Note]]:
         """Removes what only other releases have declared for the queue. Returns the notes that it has undone."""
         session, schedules = self._session, list(self._declared.schedules(queue))
         patterns = {*self._declared.patterns(queue), *spared}
@@ -290,17 +293,14 @@ class Release:
         outdated = [note for name, note in noted.items() if name not in staying]
         try:
             removed = {name for note in others for name in note.fields["schedules"]}.difference(schedules)
-            served = {name for note in others if note.fields["release"] in running for name in note.fields["schedules"]}
-            if schedules and removed - served:
-                yield from firings.make_up(session, queue, removed - served, schedules, self._declared.tasks)
             if removed:
-                yield from self._orphans.note(queue, removed)
+                yield from self._orphans.note(queue, removed, schedules)
             for name in removed:
                 yield from queues.delete_schedule(session, queue, name)
                 if any(name in it["schedules"] for it in fresh):
                     log.info("deleted schedule %r of queue %r: app %r no longer has it", name, queue, app)
             if removed:
-                yield from self._orphans.cancel()
+                yield from self._settle(queue, (yield from self._register.read()))
                 yield from self._missing.store(*self._declared.keyed_schedules(session, queue))
             lost = _patterns(others) - patterns
             for other in (yield from neighbours.of_other_apps(session, app)) if lost else ():
@@ -322,6 +322,11 @@ class Release:
         own = set(self._declared.patterns(queue))
         before = _patterns(it for it in stored if it.fields["release"] in running and own - _patterns([it]))
         return {lost for lost in before if not any(events.matches(it, lost) for it in successors)}
+
+
+def _served(workers: Iterable[Note], claims: dict[str, list[str]]) -> set[str]:
+    # The worker note of an older library names no queues.
+    return {queue for it in workers for queue in it.fields.get("queues") or claims.get(it.fields["release"], ())}
 
 
 def _patterns(notes: Iterable[Note]) -> set[str]:
