@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"ftqueue/api"
 )
@@ -36,39 +37,77 @@ func (r JobRef) target() (id *uint64, key *string, err error) {
 	return nil, new(shortened(r.Key)), nil
 }
 
-// Cancel makes a job dead, and stops it if it runs. Its children go on. By key, it cancels all live jobs with that key.
-// By ID, a dead job that has failed becomes cancelled too. It reports whether there was a job to cancel.
+func (r JobRef) amongLetters() api.ItemFilter {
+	if r.ID != 0 {
+		return api.ItemFilter{SourceIDs: []uint64{r.ID}}
+	}
+	return api.ItemFilter{Key: shortened(r.Key)}
+}
+
+func (c *Client) finderOf(ctx context.Context, job JobRef) *finder {
+	return &finder{spec: spec{defaults: NewJob{Queue: job.Queue}}, ctx: ctx, client: c}
+}
+
+// Cancel makes a job dead, and stops it if it runs. Its children go on. By key, it cancels all jobs with that key.
+// A dead job that has failed becomes cancelled too. So does a ready dead letter, if the caller may read and manage it.
+// It reports whether there was a job to cancel.
 func (c *Client) Cancel(ctx context.Context, job JobRef) (cancelled bool, err error) {
 	_, key, err := job.target()
-	scope := c.scopeOf(job)
-	isWanted := within(scope)
-	if s := c.subscriberOf(ctx, job); s != nil {
-		isWanted = s.sees
-	}
-	search := api.FindItemsRequest{Queue: job.Queue, IDsOnly: scope == "", Filter: &api.ItemFilter{
-		Key: value(key), States: []api.State{api.StateReady, api.StateDelayed, api.StateLeased},
-	}}
+	search := api.FindItemsRequest{Queue: job.Queue, IDsOnly: c.scopeOf(job) == "", Filter: &api.ItemFilter{Key: value(key)}}
 	for more := true; more && err == nil; more = search.PageToken != "" {
 		page := &api.FindItemsResponse{IDs: []uint64{job.ID}}
 		if key != nil {
 			page, err = c.API.FindItems(ctx, search)
 		}
-		ids := value(page).IDs
-		for _, item := range value(page).Items {
-			if isWanted(item) {
-				ids = append(ids, item.ID)
-			}
+		f := c.finderOf(ctx, job)
+		changed := f.cancel(job.Queue, append(value(page).IDs, f.reached(job, value(page).Items)...))
+		cancelled, search.PageToken, err = cancelled || changed > 0, value(page).NextPageToken, cmp.Or(err, f.err)
+	}
+	if err = unless(err, ErrNotFound); err != nil || (cancelled && key == nil) {
+		return cancelled, err
+	}
+	letters, _, err := c.cancelLetters(ctx, job)
+	return cancelled || letters > 0, err
+}
+
+// cancelLetters cancels the ready dead letters of a job. found is whether it has any letter that the caller may read and manage.
+func (c *Client) cancelLetters(ctx context.Context, job JobRef) (changed uint64, found bool, _ error) {
+	f := c.finderOf(ctx, job)
+	for queue, letters := range f.letters(job.amongLetters()) {
+		ids := f.reached(job, letters)
+		changed += f.cancel(queue, ids, api.StateReady)
+		found, f.err = found || (len(ids) > 0 && f.err == nil), unless(f.err, ErrNotFound, ErrDenied)
+	}
+	return changed, found, f.err
+}
+
+// reached leaves out the items of other tasks, and superseded ones. Filters still find those, but their key and scope do not.
+func (f *finder) reached(job JobRef, items []api.Item) (ids []uint64) {
+	scope, newest := f.client.scopeOf(job), map[string]uint64{}
+	isWanted := within(scope)
+	if s := f.client.subscriberOf(f.ctx, job); s != nil {
+		isWanted = s.sees
+	}
+	for _, item := range where(items, isWanted) {
+		its := cmp.Or(item.KeyScope, scope)
+		if _, isKnown := newest[its]; !isKnown && scope != "" {
+			newest[its] = value(f.get(api.GetItemRequest{Queue: item.Queue, Key: &item.Key, KeyScope: its})).ID
 		}
-		if search.PageToken = value(page).NextPageToken; len(ids) > 0 {
-			var response *api.ChangeItemsResponse
-			response, err = c.API.ChangeItems(ctx, api.ChangeItemsRequest{Queue: job.Queue, Action: api.ActionCancel, IDs: ids})
-			cancelled = cancelled || value(response).Changed > 0
+		if scope == "" || item.ID <= newest[its] {
+			ids = append(ids, item.ID)
 		}
 	}
-	if errors.Is(err, ErrNotFound) {
-		return cancelled, nil
+	return ids
+}
+
+func (f *finder) cancel(queue string, ids []uint64, states ...api.State) (changed uint64) {
+	for part := range slices.Chunk(ids, 1000) {
+		if f.err == nil {
+			response, err := f.client.API.ChangeItems(f.ctx, api.ChangeItemsRequest{Queue: queue, Action: api.ActionCancel, IDs: part, States: states})
+			changed, f.err = changed+uint64(value(response).Changed), err
+		}
 	}
-	return cancelled, err
+	return changed
 }
 
 // A FlowChange counts what a call has done to a flow. With an error, it has the counts so far: repeat the call.
@@ -82,12 +121,18 @@ type FlowChange struct {
 }
 
 // CancelFlow cancels a job and its descendants, also those that start meanwhile. By key, it cancels all jobs with that key.
-// A dead job that has failed becomes cancelled too. Dead descendants stay as they are.
+// Like [Client.Cancel], it reaches failed jobs and dead letters. Dead descendants stay as they are.
 // It needs FTQueue 0.6.0, and the permission manage on each queue of the flow. It fails with [ErrNotFound] if there is no such job.
 func (c *Client) CancelFlow(ctx context.Context, job JobRef) (sum FlowChange, err error) {
 	scopes, err := c.scopesToChange(ctx, job, false)
 	if err == nil {
 		err = inScopes(scopes, true, func(scope string) error { return c.changeFlow(ctx, job, scope, api.FlowActionCancel, &sum) })
+	}
+	if errors.Is(err, ErrNotFound) || (err == nil && job.Key != "") {
+		letters, found, failure := c.cancelLetters(ctx, job)
+		if sum.Jobs += letters; found || failure != nil {
+			err = failure
+		}
 	}
 	return sum, err
 }
@@ -103,12 +148,8 @@ func (c *Client) retryFlow(ctx context.Context, job JobRef, scope string, sum *F
 	if !errors.Is(err, ErrNotFound) {
 		return err
 	}
-	filter := api.ItemFilter{Key: shortened(job.Key)}
-	if job.ID != 0 {
-		filter.SourceIDs = []uint64{job.ID}
-	}
-	f := finder{spec: spec{defaults: NewJob{Queue: job.Queue}}, ctx: ctx, client: c}
-	letter := f.currentLetter(filter, scope)
+	f := c.finderOf(ctx, job)
+	letter := f.currentLetter(job.amongLetters(), scope)
 	if letter == nil {
 		return cmp.Or(f.err, err)
 	}

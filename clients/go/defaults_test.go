@@ -194,6 +194,66 @@ func TestDefaultsCreateADeadLetterQueueAndFindTheLetterOfTheRightTask(t *testing
 	})
 }
 
+func TestACancelReachesFailedJobsAndDeadLetters(t *testing.T) {
+	for _, name := range []string{"flow of letters", "letters", "dead jobs"} {
+		t.Run(name, func(t *testing.T) {
+			onBoth(t, func(old *site) {
+				s, place := old.switched(), old.queue
+				if name != "dead jobs" {
+					place += ".dead"
+					s.worker.SetQueue(api.SetQueueRequest{Queue: s.queue, Policy: &api.Policy{DeadQueue: &place}})
+				}
+				charge, refund := s.task("charge", square, ftqueue.Topics(s.queue+".*")), s.task("refund", square)
+				after := func(id uint64) uint64 { s.drain(); return id }
+				cancel := func(job ftqueue.JobRef) bool {
+					if name == "flow of letters" {
+						return must(s.client.CancelFlow(s.ctx, job)).Jobs > 0
+					}
+					return must(s.client.Cancel(s.ctx, job))
+				}
+				first := charge.ByID(after(s.send(charge, -1, seven)))
+				after(s.send(charge, -1, seven))
+				s.is(s.client.Publish(s.ctx, s.queue+".paid", number{-1}, seven), nil)
+				after(s.send(refund, -1, seven))
+				after(s.send(refund, 1, seven))
+				s.send(charge, 1, seven)
+				s.equal([]bool{cancel(first), cancel(first), cancel(charge.ByKey("7")), cancel(charge.ByKey("7"))}, []bool{true, false, true, false})
+				s.equal(must(s.client.Cancel(s.ctx, refund.ByKey("7"))), false)
+				s.is(failure(s.client.CancelFlow(s.ctx, refund.ByKey("7"))), ftqueue.ErrNotFound)
+				left := must(s.client.API.FindItems(s.ctx, api.FindItemsRequest{Queue: place, Filter: &api.ItemFilter{Cause: api.CauseFailed}})).Items
+				s.equal([]any{len(left), left[0].Task}, []any{1, "refund"})
+			})
+		})
+	}
+}
+
+func TestACancelNeedsNoPermissionForTheDeadLetterQueue(t *testing.T) {
+	old, fake := onFake(t)
+	s, letters := old.switched(), old.queue+".dead"
+	s.worker.SetQueue(api.SetQueueRequest{Queue: s.queue, Policy: &api.Policy{DeadQueue: &letters}})
+	squares := s.task("square", square)
+	id := s.send(squares, -1, seven)
+	s.drain()
+	for _, method := range []string{"FindItems", "GetItem", "ChangeItems"} {
+		calls, denied := 0, 0
+		fake.intercept(func(request any) error {
+			if calls++; strings.Contains(fmt.Sprintf("%T", request), method) && strings.Contains(fmt.Sprint(request), letters) {
+				denied++
+				return &ftqueue.Error{Code: "permission_denied"}
+			}
+			return nil
+		})
+		live := squares.ByID(s.send(squares, 1))
+		calls = 0
+		must(s.client.Cancel(s.ctx, live))
+		s.equal(calls, 1)
+		s.send(squares, 1, seven)
+		s.equal(must(s.client.CancelFlow(s.ctx, squares.ByKey("7"))).Jobs, uint64(1))
+		s.equal(denied > 0, true)
+	}
+	s.is(failure(s.client.CancelFlow(s.ctx, squares.ByID(id))), ftqueue.ErrNotFound)
+}
+
 func TestADeadJobIsOutdatedOnceALaterOneWithItsKeyHasSucceeded(t *testing.T) {
 	for _, hasLetters := range []bool{false, true} {
 		t.Run(fmt.Sprint(hasLetters), func(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
 	"log/slog"
 	"slices"
 	"sync"
@@ -277,26 +278,35 @@ func (f *finder) currentLetter(filter api.ItemFilter, scope string) *api.Item {
 	return item
 }
 
-// locateLetter searches up to four dead-letter queues in a row.
-func (f *finder) locateLetter(filter api.ItemFilter, isWanted func(api.Item) bool) (found *api.Item) {
-	filter.SourceQueue = &f.defaults.Queue
-	request := api.FindItemsRequest{Queue: f.defaults.Queue, Filter: &filter}
-	for depth := 0; depth < 4 && found == nil && f.err == nil && request.Queue != ""; depth++ {
-		queue, err := f.client.API.GetQueue(f.ctx, api.GetQueueRequest{Queue: request.Queue})
-		request.Queue = value(value(value(queue).Queue.Policy).DeadQueue)
-		for more := request.Queue != ""; more; more = request.PageToken != "" {
-			var page *api.FindItemsResponse
-			page, err = f.client.API.FindItems(f.ctx, request)
-			for _, item := range where(value(page).Items, isWanted) {
-				found = &item
-			}
-			request.PageToken = value(page).NextPageToken
-		}
-		if !errors.Is(err, ErrNotFound) && !errors.Is(err, ErrDenied) {
-			f.err = err
+// locateLetter returns the newest one in the first dead-letter queue that has any.
+func (f *finder) locateLetter(filter api.ItemFilter, isWanted func(api.Item) bool) *api.Item {
+	for _, letters := range f.letters(filter) {
+		if found := where(letters, isWanted); len(found) > 0 {
+			return &found[len(found)-1]
 		}
 	}
-	return found
+	return nil
+}
+
+// letters searches up to four dead-letter queues in a row, and yields each with its matches.
+func (f *finder) letters(filter api.ItemFilter) iter.Seq2[string, []api.Item] {
+	filter.SourceQueue = &f.defaults.Queue
+	return func(yield func(string, []api.Item) bool) {
+		request := api.FindItemsRequest{Queue: f.defaults.Queue, Filter: &filter}
+		for depth := 0; depth < 4 && f.err == nil && request.Queue != ""; depth++ {
+			queue, err := f.client.API.GetQueue(f.ctx, api.GetQueueRequest{Queue: request.Queue})
+			request.Queue = value(value(value(queue).Queue.Policy).DeadQueue)
+			var found []api.Item
+			for more := request.Queue != ""; more; more = request.PageToken != "" {
+				var page *api.FindItemsResponse
+				page, err = f.client.API.FindItems(f.ctx, request)
+				found, request.PageToken = append(found, value(page).Items...), value(page).NextPageToken
+			}
+			if f.err = unless(err, ErrNotFound, ErrDenied); !yield(request.Queue, found) {
+				return
+			}
+		}
+	}
 }
 
 func resultsOf(queue string) string { return shortened("ftqueue.results." + queue) }

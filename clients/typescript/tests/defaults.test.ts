@@ -199,6 +199,59 @@ test("a task retries its dead letter", async () => {
   await assert.rejects(sms.retry(second), { code: "NOT_FOUND" });
 });
 
+for (const [children, hasLetters] of [
+  [true, true],
+  [false, true],
+  [false, false],
+]) {
+  onBoth(`a task cancels its failed jobs (children: ${children}, dead letters: ${hasLetters})`, async (app, run) => {
+    const { queue } = app.task("none");
+    const place = hasLetters ? `${queue}.dead` : queue;
+    if (hasLetters) app.queue(queue, { deadQueue: place });
+    const check = ({ ok }: { ok?: boolean }) => assert.ok(ok);
+    const charge = app.task("charge", check, { ...SEVEN, maxAttempts: 1, topics: [`${queue}.*`] });
+    const refund = app.task("refund", check, { ...SEVEN, maxAttempts: 1 });
+    const after = <T>(sent: Promise<T>) => sent.finally(run);
+    const first = await after(charge.send({}));
+    await after(charge.send({}));
+    await app.publish(`${queue}.paid`, {}, SEVEN);
+    await app.client.call("SetQueue", { queue, maxAttempts: 1 });
+    for (const ok of [false, true]) await after(refund.send({ ok }));
+    await charge.send({});
+    const counts = [];
+    for (const job of [first, first, SEVEN, SEVEN]) counts.push(await charge.cancel(job, { children }));
+    assert.deepEqual(counts, [1, 0, 3, 0]);
+    await assert.rejects(refund.cancel(SEVEN, { children }), { code: "NOT_FOUND" });
+    const { items } = await app.client.call("FindItems", { queue: place, filter: { cause: "CAUSE_FAILED" } });
+    assert.equal(items.map((item) => item.task).join(), "refund");
+  });
+}
+
+onBoth("a cancel needs no permission for the dead-letter queue, and one call for a live job", async (app, run) => {
+  const task = app.task("task", () => assert.fail(), { ...SEVEN, maxAttempts: 1 });
+  const letters = `${task.queue}.dead`;
+  app.queue(task.queue, { deadQueue: letters });
+  const id = await task.send({});
+  await run();
+  const call = app.client.call.bind(app.client);
+  let [calls, denied] = [0, ""];
+  app.client.call = (method, request, ...more) => {
+    calls++;
+    const isDenied = method === denied && (method === "GetQueue" || (request as { queue?: string }).queue === letters);
+    return isDenied ? Promise.reject(new CallError("no", "PERMISSION_DENIED", "RIGHT_MISSING")) : call(method, request, ...more);
+  };
+  for (const children of [true, false]) {
+    const live = await task.send({});
+    calls = 0;
+    assert.deepEqual([await task.cancel(live, { children }), calls], [1, 1]);
+  }
+  for (denied of ["GetQueue", "FindItems", "GetItem", "ChangeItems"]) {
+    await task.send({});
+    assert.equal(await task.cancel(SEVEN), 1);
+  }
+  await assert.rejects(task.cancel(id), { code: "NOT_FOUND" });
+});
+
 test("a result stays for its own task's time", async () => {
   const { app, queue } = newApp(cluster.options);
   const [brief, long] = [app.task("brief", () => 1, { keepResult: "1s" }), app.task("long", () => 2, { keepResult: "30d" })];

@@ -1,11 +1,11 @@
 // Cancels and retries.
 
 import type { Caller } from "../client/client.js";
-import { CallError, is } from "../client/errors.js";
-import type { ChangeFlowRequest, ItemFilterInput } from "../generated/api.js";
+import { CallError, ignore, is } from "../client/errors.js";
+import type { ChangeFlowRequest, Item } from "../generated/api.js";
 import { chunks, sharesKey } from "./items.js";
-import { currentLetter, type Target } from "./results.js";
-import { cancelFlow, pages, retryFlow, STATES } from "./tree.js";
+import { currentLetter, lettersByQueue, type Target } from "./results.js";
+import { cancelFlow, pages, retryFlow } from "./tree.js";
 
 /** Returns how many jobs have changed, with the descendants. */
 export async function changeFlow(client: Caller, target: Target, action: ChangeFlowRequest["action"]): Promise<number> {
@@ -48,22 +48,47 @@ export async function retry(client: Caller, target: Target): Promise<number> {
 
 /** Their children go on. */
 export async function cancelOnly(client: Caller, target: Target): Promise<number> {
-  await client.call("GetItem", target);
-  let changed = 0;
-  for (const ids of chunks(await idsOf(client, target, [...STATES.live]), 1000)) {
-    changed += (await client.call("ChangeItems", { queue: target.queue, action: "ACTION_CANCEL", ids })).changed;
+  // It throws if there is no such job, or only a superseded one.
+  const demandJob = () => client.call("GetItem", target);
+  if (target.key) await demandJob();
+  const changed = await cancelIds(client, target.queue, await idsOf(client, target));
+  if (!target.key && !changed) await demandJob();
+  return changed;
+}
+
+/** Cancels the ready dead letters of a target. Returns undefined if it has no letter that the caller may read and manage. */
+export async function cancelLetters(
+  client: Caller,
+  { queue: sourceQueue, id, key, keyScope }: Target,
+  isWanted = (letter: Item) => sharesKey(keyScope, letter.keyScope),
+): Promise<number | undefined> {
+  let changed: number | undefined;
+  const outOfReach = ignore("NOT_FOUND", "PERMISSION_DENIED");
+  for await (const found of lettersByQueue(client, { sourceQueue, sourceIds: id === undefined ? [] : [id], key })) {
+    const queue = found[0]?.queue ?? "";
+    for (const [scope, letters] of Map.groupBy(found.filter(isWanted), (it) => keyScope && (it.keyScope || keyScope))) {
+      // Filters still find a superseded letter, but its key and scope do not.
+      const newest = scope ? await client.call("GetItem", { queue, key, keyScope: scope }).catch(outOfReach) : undefined;
+      const ids = letters.map((it) => it.id).filter((it) => !scope || it <= (newest?.item.id ?? 0n));
+      const count = ids.length ? await cancelIds(client, queue, ids, ["STATE_READY"]).catch(outOfReach) : undefined;
+      if (count !== undefined) changed = (changed ?? 0) + count;
+    }
   }
   return changed;
 }
 
-async function idsOf(
-  client: Caller,
-  { queue, id, key, keyScope }: Target,
-  states?: ItemFilterInput["states"],
-): Promise<bigint[]> {
+async function cancelIds(client: Caller, queue: string, all: bigint[], states?: Item["state"][]): Promise<number> {
+  let changed = 0;
+  for (const ids of chunks(all, 1000)) {
+    changed += (await client.call("ChangeItems", { queue, action: "ACTION_CANCEL", ids, states })).changed;
+  }
+  return changed;
+}
+
+async function idsOf(client: Caller, { queue, id, key, keyScope }: Target): Promise<bigint[]> {
   if (id !== undefined) return [id];
   const ids: bigint[] = [];
-  const find = (pageToken: string) => client.call("FindItems", { queue, filter: { key, states }, idsOnly: !keyScope, pageToken });
+  const find = (pageToken: string) => client.call("FindItems", { queue, filter: { key }, idsOnly: !keyScope, pageToken });
   for await (const page of pages(find)) {
     ids.push(...(keyScope ? page.items.flatMap((item) => (sharesKey(keyScope, item.keyScope) ? item.id : [])) : page.ids));
   }

@@ -245,17 +245,30 @@ export async function findLetter(
   isWanted: (item: Item) => boolean,
   signal?: AbortSignal,
 ): Promise<Item | undefined> {
+  for await (const letters of lettersByQueue(client, filter, signal)) {
+    const last = letters.findLast(isWanted);
+    if (last) return last;
+  }
+  return undefined;
+}
+
+/** The dead letters that match, for each dead-letter queue in a row that the caller may read. */
+export async function* lettersByQueue(
+  client: Caller,
+  filter: ItemFilterInput & { sourceQueue: string },
+  signal?: AbortSignal,
+): AsyncGenerator<Item[]> {
   const unreadable = ignore("NOT_FOUND", "PERMISSION_DENIED");
-  let last: Item | undefined;
-  for (let queue = filter.sourceQueue, depth = 0; depth < DEPTH && !last; depth++) {
+  for (let queue = filter.sourceQueue, depth = 0; depth < DEPTH; depth++) {
     queue = (await client.call("GetQueue", { queue }, { signal }).catch(unreadable))?.queue.policy?.deadQueue ?? "";
     if (!queue || queue === filter.sourceQueue) break;
+    const letters: Item[] = [];
     let pageToken = "";
     do {
       const page = await client.call("FindItems", { queue, filter, pageToken }, { signal }).catch(unreadable);
-      last = page?.items.findLast(isWanted) ?? last;
+      letters.push(...(page?.items ?? []));
       pageToken = page?.nextPageToken ?? "";
     } while (pageToken);
+    yield letters;
   }
-  return last;
 }

@@ -31,9 +31,9 @@ export class Subscriber {
   /** The scope of its newest job with this key, also if only a dead letter or a result is left. */
   async toRead(key: string, withResults: boolean): Promise<string> {
     const { client, queue, signal } = this;
-    const job = await this.#newest(queue, key, (it) => this.#sees(it));
+    const job = await this.#newest(queue, key, (it) => this.sees(it));
     if (job && job.state !== "STATE_DEAD") return job.keyScope || this.#own;
-    const letter = await findLetter(client, { sourceQueue: queue, key }, (it) => this.#sees(it), signal);
+    const letter = await findLetter(client, { sourceQueue: queue, key }, (it) => this.sees(it), signal);
     const isOwn = (link: Item) => this.#ownsLink(link);
     const link = withResults ? await this.#newest(resultsOf(queue), shortened(`key/${key}`), isOwn) : undefined;
     const found = [
@@ -51,7 +51,7 @@ export class Subscriber {
 
   /** The scopes of its jobs with this key. With `oneJob`, only that of the job that is not dead. */
   async toChange(key: string, oneJob = false): Promise<(string | undefined)[]> {
-    const jobs = (await this.#all(this.queue, key).catch(ignore("PERMISSION_DENIED")))?.filter((it) => this.#sees(it));
+    const jobs = (await this.#all(this.queue, key).catch(ignore("PERMISSION_DENIED")))?.filter((it) => this.sees(it));
     if (!jobs) return this.#withoutReading();
     const live = oneJob ? jobs.filter((it) => it.state !== "STATE_DEAD") : [];
     // The cluster then refuses the call as ambiguous.
@@ -63,7 +63,7 @@ export class Subscriber {
   async toRepeat(key: string): Promise<(string | undefined)[]> {
     const jobs = await this.#all(this.queue, key).catch(ignore("PERMISSION_DENIED"));
     const live = jobs?.filter((it) => it.state !== "STATE_DEAD") ?? [];
-    return [live.length && !live.some((it) => this.#sees(it)) ? this.#own : undefined];
+    return [live.length && !live.some((it) => this.sees(it)) ? this.#own : undefined];
   }
 
   /** A change needs no permission `read`. But only the jobs can tell which topics a pattern has matched. */
@@ -71,7 +71,7 @@ export class Subscriber {
     return this.patterns.some((it) => it.endsWith("*")) ? [undefined] : this.#known;
   }
 
-  #sees({ keyScope, topic }: Item): boolean {
+  sees({ keyScope, topic }: Item): boolean {
     return sharesKey(this.#own, keyScope) || Boolean(topic && this.patterns.some((it) => matches(it, topic)));
   }
 

@@ -1,11 +1,11 @@
 import { randomUUID } from "node:crypto";
 import type { CallOptions } from "../client/client.js";
-import { CallError, ignore } from "../client/errors.js";
+import { CallError, ignore, is } from "../client/errors.js";
 import { chosenName, sha256 } from "../client/names.js";
 import { checkOptions } from "../client/settings.js";
 import { type Duration, millis } from "../time.js";
 import { asBatch } from "./batch.js";
-import { cancelOnly, changeFlow, retry } from "./change.js";
+import { cancelLetters, cancelOnly, changeFlow, retry } from "./change.js";
 import type { JoinOptions } from "./children.js";
 import { type FailureHandler, ON_FAILURE, runHandler } from "./failure.js";
 import {
@@ -197,7 +197,7 @@ export class Task<A extends object, R = void> {
 
   /**
    * Cancels a job, or all with a key, and their live descendants unless `children` is false. Returns how many jobs those were.
-   * A dead job that has failed becomes cancelled too. By key, that needs `children`.
+   * A dead job that has failed becomes cancelled too. So does a ready dead letter, if the caller may read and manage it.
    * After a `CallError`, call it again.
    */
   async cancel(
@@ -207,7 +207,18 @@ export class Task<A extends object, R = void> {
     const { client } = this.#app;
     const targets = await this.#targets(queue, job, (subscriber, key) => subscriber.toChange(key));
     const cancel = (target: Target) => (children ? changeFlow(client, target, "ACTION_CANCEL") : cancelOnly(client, target));
-    return (await inScopes(targets, cancel, { all: true })).reduce((sum, count) => sum + count);
+    const target = targetOf(queue, job, this.#scope);
+    const subscriber = target.key ? this.#subscriber(queue) : undefined;
+    const inLetters = () => cancelLetters(client, target, subscriber?.sees.bind(subscriber));
+    let counts: number[];
+    try {
+      counts = await inScopes(targets, cancel, { all: true });
+    } catch (error) {
+      const letters = is(error, "NOT_FOUND") ? await inLetters() : undefined;
+      if (letters === undefined) throw error;
+      return letters;
+    }
+    return counts.reduce((sum, count) => sum + count, (target.key && (await inLetters())) || 0);
   }
 
   /**

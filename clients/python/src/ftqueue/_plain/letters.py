@@ -2,6 +2,7 @@
 
 import contextlib
 import dataclasses
+from collections.abc import Callable
 
 from ..errors import Denied, NotFound, Unsupported
 from ..values import Item
@@ -47,6 +48,35 @@ def find(
     if item and (source := item.source):
         return dataclasses.replace(item, queue=queue, id=source.id, attempts=source.attempts, state="dead")
     return None
+
+
+def cancel(
+    session: Session, queue: str, id: int | None, key: str | None, scope: str, is_wanted: Callable[[Item], bool]
+) -> Steps[int]:
+    """Cancels the ready letters of the job with this id or of those with this key, as far as the caller may."""
+    wanted = pb.ItemFilter(source_queue=queue, source_ids=[id] if id else [], key=key, states=["STATE_READY"])
+    cancelled = 0
+    for place in (yield from places(session, queue)) if id or key else ():
+        with contextlib.suppress(Denied, NotFound, Unsupported):
+            search = pb.FindItemsRequest(queue=place, filter=wanted)
+            found = yield from queues.list_pages(
+                session, "FindItems", search, None, lambda it: map(convert.item, it.items)
+            )
+            ids = yield from current(session, place, list(filter(is_wanted, found)), scope if key else "")
+            for at in range(0, len(ids), queues.MAX_TOUCHED):
+                part = ids[at : at + queues.MAX_TOUCHED]
+                request = pb.ChangeItemsRequest(queue=place, action="ACTION_CANCEL", ids=part, states=["STATE_READY"])
+                cancelled += (yield from session.call("ChangeItems", request)).changed
+    return cancelled
+
+
+def current(session: Session, queue: str, items: list[Item], scope: str) -> Steps[list[int]]:
+    """The ids of items with one key, without superseded ones. Filters still find those, but their key and scope do not."""
+    newest: dict[str, int] = {}
+    for its, key in {it.key_scope or scope: it.key for it in items if scope}.items():
+        with contextlib.suppress(NotFound):
+            newest[its] = (yield from queues.get_item(session, queue, key=key, key_scope=its)).id
+    return [it.id for it in items if not scope or it.id <= newest.get(it.key_scope or scope, 0)]
 
 
 def _queue(session: Session, name: str) -> Steps[pb.Queue]:

@@ -45,7 +45,7 @@ class Subscriber:
     def to_change(self, key: str, *, one_job: bool = False) -> Steps[list[str]]:
         """The scopes of its jobs with this key. With `one_job`, only that of the job that is not dead."""
         try:
-            jobs = [job for job in (yield from self._all(self.queue, key)) if self._sees(job)]
+            jobs = [job for job in (yield from self._all(self.queue, key)) if self.sees(job)]
         except (Denied, Unsupported):
             return self._without_reading()
         if one_job and (live := [job for job in jobs if job.state != "dead"]):
@@ -59,7 +59,7 @@ class Subscriber:
         """An idempotency key counts only within a scope. So such a signal names none, unless it could only go astray."""
         with contextlib.suppress(Denied, Unsupported):
             live = [job for job in (yield from self._all(self.queue, key)) if job.state != "dead"]
-            if live and not any(self._sees(job) for job in live):
+            if live and not any(self.sees(job) for job in live):
                 return [self.own]
         return [""]
 
@@ -70,7 +70,7 @@ class Subscriber:
         """A change needs no permission `read`. But only the jobs can tell which topics a pattern has matched."""
         return [""] if any(it.endswith("*") for it in self.patterns) else self._known()
 
-    def _sees(self, job: Item) -> bool:
+    def sees(self, job: Item) -> bool:
         return job.key_scope in ("", self.own) or bool(
             job.topic and any(matches(it, job.topic) for it in self.patterns)
         )
@@ -106,7 +106,7 @@ class Subscriber:
 
     def _owns(self, item: Item) -> Steps[bool]:
         if item.queue != self._results:
-            return self._sees(item) and self.queue in (item.queue, item.source and item.source.queue)
+            return self.sees(item) and self.queue in (item.queue, item.source and item.source.queue)
         if item.key_scope in ("", *self._known()):
             return True
         # A link has no topic, and another task's name can fit a pattern. The result names its task.

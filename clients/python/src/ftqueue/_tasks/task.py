@@ -30,7 +30,7 @@ from .._flows.values import BATCH, Joined
 from .._json.hints import signature_of
 from .._json.notes import to_text
 from .._json.write import write
-from .._plain import convert, find, flows, queues
+from .._plain import convert, find, flows, letters, queues
 from .._plain.steps import Steps, run, run_async
 from ..client import AsyncClient, Client
 from ..errors import Error, Full, NotFound
@@ -255,7 +255,7 @@ class Task(Generic[P]):
     def cancel(self, id: int | None = None, *, key: str | None = None, with_children: bool = True) -> int:
         """Cancels the job with this id, or all with this key. Returns how many jobs that were: 0 if none is left.
 
-        A dead job that has failed becomes cancelled too. By key, that needs `with_children`.
+        A dead job that has failed becomes cancelled too. So does a ready dead letter, if the caller may read and manage it.
 
         Args:
             with_children: Also their descendants, as `Client.cancel_flow` does. Otherwise those go on.
@@ -408,7 +408,11 @@ class Task(Generic[P]):
         key, cancelled = self._stored(key), 0
         for scope in (yield from self._scopes(id, key, Subscriber.to_change)):
             cancelled += yield from self._cancel_in(scope, id, key, with_children)
-        return cancelled
+        if cancelled and not key:
+            return cancelled
+        session, scope, subscriber = self._app.client._session, self._scope_to_find if key else "", self._subscriber
+        sees = subscriber.sees if subscriber and key else lambda job: not scope or job.key_scope in ("", scope)
+        return cancelled + (yield from letters.cancel(session, self.queue, id, key, scope, sees))
 
     def _cancel_in(self, scope: str, id: int | None, key: str | None, with_children: bool) -> Steps[int]:
         session, which, jobs = self._app.client._session, flows.which(id, key, scope), list[Item]()
@@ -416,10 +420,9 @@ class Task(Generic[P]):
             if with_children:
                 return (yield from flows.cancel_flow(session, self.queue, **which))
             if id is None:
-                live = Filter(state=("ready", "leased", "delayed"), key=key)
-                jobs = yield from find.find_items(session, self.queue, live, limit=None)
+                jobs = yield from find.find_items(session, self.queue, Filter(key=key), limit=None)
                 jobs = [job for job in jobs if not scope or job.key_scope in ("", scope)]
-            ids = [job.id for job in jobs] if id is None else [id]
+            ids = (yield from letters.current(session, self.queue, jobs, scope)) if id is None else [id]
             return (yield from find.change_items(session, self.queue, "cancel", ids))
         return 0
 
