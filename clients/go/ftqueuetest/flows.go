@@ -212,7 +212,7 @@ func (j *job) failure() *api.Failure {
 }
 
 func (f *Fake) die(j *job, cause api.Cause, when time.Time, isHandled bool) {
-	j.State, j.cause, j.died, j.hasFailed = api.StateDead, cause, when, cause != api.CauseCancelled
+	j.State, j.cause, j.firstCause, j.died, j.hasFailed = api.StateDead, cause, cause, when, cause != api.CauseCancelled
 	j.family().Live--
 	j.family().Dead++
 	j.needsHandler = isHandled && j.Failure == nil

@@ -13,7 +13,8 @@ import (
 type job struct {
 	api.Item
 	due, expiry, died time.Time
-	cause             api.Cause
+	// A cancel of a failed job leaves its firstCause.
+	cause, firstCause api.Cause
 	// Its position: a time, and a number that decides among equal times.
 	joined time.Time
 	place  int

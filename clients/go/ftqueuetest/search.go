@@ -79,7 +79,8 @@ func (f *Fake) isDuplicate(j *job, chosen []*job) bool {
 			isHeld = true
 		}
 	}
-	return isHeld || (!j.Replace && last != j && (last.cause == api.CauseFailed || slices.Contains(chosen, last)))
+	hasLater := last != j && (last.firstCause == api.CauseFailed || slices.Contains(chosen, last))
+	return isHeld || (!j.Replace && (j.isSuperseded || hasLater))
 }
 
 // change returns how many jobs it has changed, and skipped. Without ids, it takes the first 1,000 that match.

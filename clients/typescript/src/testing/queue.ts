@@ -22,6 +22,8 @@ export interface Stored {
   died?: number;
   /** Why it died. A dead letter keeps that. */
   cause?: api.ItemFilterInput["cause"];
+  /** The same before any later cancel. */
+  firstCause?: Stored["cause"];
   parent?: Stored;
   children?: api.Children;
   results: (Uint8Array | undefined)[];

@@ -50,8 +50,9 @@ export function isDuplicate(store: Store, job: Stored, chosen: Stored[] = []): b
   const kept = (queue.kept.get(key) ?? []).filter((it) => it.until > store.now && sharesKey(keyScope, it.keyScope));
   const holders = [...kept, ...same.filter((it) => !isDead(it)).map(({ item }) => item)];
   if (replace) return holders.some((it) => !it.replace);
+  if (job.isSuperseded) return true;
   const last = same.findLast(isDead) ?? job;
-  return holders.length > 0 || (last !== job && (last.cause === "CAUSE_FAILED" || chosen.includes(last)));
+  return holders.length > 0 || (last !== job && (last.firstCause === "CAUSE_FAILED" || chosen.includes(last)));
 }
 
 /** Returns how many jobs it has changed, and skipped. Without ids, it takes the first 1,000 that match. */

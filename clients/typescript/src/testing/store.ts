@@ -225,7 +225,7 @@ export class Store {
 
   kill(job: Stored, cause: api.ItemFilterInput["cause"], time = this.now, isHandled = true): void {
     this.#revoke(job, "cancelled");
-    [job.item.state, job.died, job.cause] = ["STATE_DEAD", time, cause];
+    [job.item.state, job.died, job.cause, job.firstCause] = ["STATE_DEAD", time, cause, cause];
     count(job, "live", -1n);
     count(job, "dead", 1n);
     const { queue: name, body, headers } = job.item;

@@ -27,6 +27,7 @@ class Entry:
 
     Attributes:
         status: `waiting`, `leased` or `dead` in a queue. Otherwise `done`, `moved` as a dead letter, `removed` or `skipped`.
+        first_cause: Why it died. A later cancel changes only `cause`.
         is_outdated: A job with `replace` has come while it ran, so it gets no further attempt.
         is_superseded: A later job with its key and scope has succeeded.
         deadline: When its wait for a signal times out.
@@ -50,6 +51,7 @@ class Entry:
     deliveries: int = 0
     died: float = 0
     cause: str = ""
+    first_cause: str = ""
     is_outdated: bool = False
     is_superseded: bool = False
     parent: "Entry | None" = None
@@ -383,7 +385,7 @@ class Store:
         entry.due, entry.place = self.now, (self.now, next(self._places))
 
     def kill(self, entry: Entry, cause: str) -> None:
-        entry.status, entry.cause, entry.died = "dead", cause, self.now
+        entry.status, entry.cause, entry.first_cause, entry.died = "dead", cause, cause, self.now
         entry.failure = None if entry.item.HasField("failure") else self.failure_of(entry)
 
     def failure_of(self, entry: Entry) -> pb.Failure:
