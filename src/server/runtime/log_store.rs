@@ -275,7 +275,8 @@ impl Store for Log {
         self.stagger.begun(Instant::now());
         // The thread can still be removing body files, and an image that waits keeps old pages.
         self.shared.removal.hurry(true);
-        self.snapshots.want(Wanted { below, is_short: free < size / SHORT, image, cut });
+        let is_short = free < size / SHORT || self.shared.is_short.load(Relaxed);
+        self.snapshots.want(Wanted { below, is_short, image, cut });
         Ok(())
     }
 

@@ -1,7 +1,7 @@
 //! What the threads of one replica share: its body files, and the right to fold a log.
 
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, TryLockError};
 use std::time::Duration;
 
@@ -40,6 +40,8 @@ pub(super) struct Shared {
     pub(super) backup_turn: Arc<BackupTurn>,
     /// The most bytes that a snapshot of the present state has.
     pub(super) snapshot_size: Arc<AtomicU64>,
+    /// Whether less than the reserve of the disk is free. With a large state, that is more than a sixth.
+    pub(super) is_short: Arc<AtomicBool>,
     /// The replica's place among the members of its view, from 0. Outside a view it is 0.
     pub(super) place: Arc<AtomicUsize>,
     /// How the thread for snapshots removes files.

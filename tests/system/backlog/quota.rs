@@ -2,6 +2,8 @@
 
 use std::process::Command;
 
+use ftqueue::NewJob;
+
 use super::{LONG, MIB, SHORT, Site, until};
 use crate::support::backlog::jobs::{Jobs, NONE_FAILS};
 use crate::support::backlog::site::bytes_in;
@@ -77,4 +79,26 @@ async fn a_lost_disk_recovers_although_the_others_have_used_some_of_their_reserv
     site.until_serves(1).await;
     site.kill(0).await;
     jobs.drain(NONE_FAILS).await;
+}
+
+#[tokio::test]
+async fn a_purge_of_one_tenant_frees_a_full_disk_whose_reserve_is_large() {
+    let mut site = Site::small(1);
+    site.settings.push(("FTQUEUE_DISK_QUOTA", "100MiB"));
+    site.start_all().await;
+    // These stay in the state, so the reserve for its snapshots exceeds a sixth of the disk.
+    Jobs::new(site.calls(), "short", SHORT).push(25_000).await.unwrap();
+    let client = crate::incidents::client_of(&site.cluster);
+    let tenants = || ["a", "b", "c", "d"].map(|it| NewJob::new("x".repeat(LONG)).group(it));
+    // Each snapshot frees the log, and so makes room for some more.
+    for _ in 0..3 {
+        while client.send_jobs("long", tenants()).await.is_ok() {}
+        site.restart().await;
+    }
+    let full = site.body_bytes(0);
+    let purge =
+        ["purge", "long", "--group", "a", "--yes", "--endpoints", &endpoints(&site.cluster)];
+    assert_eq!(run(&purge).exit, 0);
+    site.until_bodies_take(0, full / 8 * 7).await;
+    until("pushes return", async || client.send_jobs("long", tenants()).await.map_err(drop)).await;
 }

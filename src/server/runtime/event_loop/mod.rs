@@ -221,6 +221,7 @@ impl EventLoop {
         let now = self.clock.now();
         self.replica.settle(now, &mut self.effects);
         self.shared.note_snapshot_size(self.replica.service().queues().snapshot_sizes().now);
+        self.shared.is_short.store(self.replica.service().headroom().is_short, Relaxed);
         let mut members = self.replica.view().into_iter().flat_map(|view| &view.members);
         let place = members.position(|member| member.id == self.recipe.config.id);
         self.shared.place.store(place.unwrap_or(0), Relaxed);
