@@ -45,6 +45,7 @@ pub(crate) use events::activity::{Activity, MOST_ACTIVE};
 pub(crate) use events::change::Change;
 pub(crate) use events::recorder::Recording;
 pub(crate) use events::tracebacks::{AddedTracebacks, WaitingTracebacks};
+pub(crate) use items::error::NOT_KEPT;
 pub(crate) use items::rate_limit::LONGEST_REFILL;
 pub(crate) use items::slots::Taken;
 pub(crate) use items::stall::Stall;

@@ -247,7 +247,10 @@ impl Model {
                 JobReply::Key(self.line(queue)?.key_status((key, scope.as_deref()), clock))
             }
             JobOp::FreeKey { queue, key, scope } => {
-                JobReply::Changed(self.line(queue)?.free_key((key, scope.as_deref())))
+                let key = (&**key, scope.as_deref());
+                self.line(queue)?.supersede(None, key, None);
+                self.supersede_letter(self.find(queue).unwrap(), None, key);
+                JobReply::Changed(self.line(queue)?.free_key(key))
             }
             JobOp::SetSchedule { queue, schedule } => self.set_schedule(queue, schedule),
             JobOp::DeleteSchedule { queue, name } => {

@@ -6,7 +6,7 @@ use ftqueue::testing::work::JobReply;
 use ftqueue::testing::{Level, QueueId, Rejection};
 
 use super::Model;
-use super::line::{Known, key_of};
+use super::line::{Key, Known, key_of};
 
 impl Model {
     /// What has just died of its attempts or of a release moves to its dead queue, if it can.
@@ -26,10 +26,14 @@ impl Model {
     /// The jobs that are just done supersede their dead letters.
     pub(super) fn supersede_letters(&mut self, from: QueueId) {
         for (id, options) in std::mem::take(&mut self.at(from).succeeded) {
-            let (name, line) = (self.queues[&from].name.to_string(), &self.queues[&from]);
-            if let Some(to) = line.texts.dead_queue.as_ref().and_then(|it| self.find(it)) {
-                self.at(to).supersede(id, key_of(&options).unwrap(), Some(&name));
-            }
+            self.supersede_letter(from, Some(id), key_of(&options).unwrap());
+        }
+    }
+
+    pub(super) fn supersede_letter(&mut self, from: QueueId, done: Option<u64>, key: Key<'_>) {
+        let (name, line) = (self.queues[&from].name.to_string(), &self.queues[&from]);
+        if let Some(to) = line.texts.dead_queue.as_ref().and_then(|it| self.find(it)) {
+            self.at(to).supersede(done, key, Some(&name));
         }
     }
 

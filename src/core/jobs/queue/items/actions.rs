@@ -100,8 +100,8 @@ impl StoredQueue {
     pub(in crate::core::jobs::queue) fn cancel_failed(&mut self, id: u64, now: Now) -> bool {
         // After a retry, a flow reads in this text what it has died of.
         let cancel = |record: &mut ItemRecord| {
-            let told = record.error.told_text();
-            record.error = told.map_or(Error::Cancelled, |it| Error::CancelledAfter(it.into()));
+            record.error =
+                Error::CancelledAfter(record.error.told_text().unwrap_or_default().into());
         };
         now.level >= Level::SIGNALS
             && self.record(id).is_some_and(|it| it.is_dead_of_failure())

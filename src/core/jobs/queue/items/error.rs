@@ -20,7 +20,7 @@ pub(in crate::core::jobs::queue) enum Error {
     /// It expired after an attempt of which this was told.
     ExpiredAfter(Arc<str>),
     Cancelled,
-    /// It was cancelled when it was dead already, of what was told.
+    /// It had failed, and was then cancelled. It has what was told of its last attempt, which can be nothing.
     CancelledAfter(Arc<str>),
     /// No error, but why a job has not begun.
     BehindFlow,
@@ -46,8 +46,7 @@ pub(in crate::core::jobs::queue) enum Streak {
 /// What is said of an attempt that nobody reported on.
 pub(in crate::core::jobs::queue) const LEASE_ENDED: &str = "lease ended";
 /// And of one whose error had no room.
-pub(in crate::core::jobs::queue) const NOT_KEPT: &str =
-    "the error was not kept: the queues are full";
+pub(crate) const NOT_KEPT: &str = "the error was not kept: the queues are full";
 /// And of an item whose time to live is over.
 const EXPIRED: &str = "expired";
 /// And of a failure handler that must not run any more.
@@ -121,6 +120,7 @@ impl Error {
             Self::NotKept => NOT_KEPT.into(),
             Self::Expired => EXPIRED.into(),
             Self::Cancelled => "cancelled".into(),
+            Self::CancelledAfter(error) if error.is_empty() => "cancelled".into(),
             Self::CancelledAfter(error) => format!("cancelled; last error: {error}").into(),
             Self::BehindFlow => "waits for the earlier flow with its key and group".into(),
             Self::BehindKey | Self::BehindHandler(_) => {
@@ -137,10 +137,8 @@ impl Error {
     /// What a worker said, if it has that.
     pub(in crate::core::jobs::queue) fn told_text(&self) -> Option<&str> {
         match self {
-            Self::Told(error) | Self::ExpiredAfter(error) | Self::CancelledAfter(error) => {
-                Some(error)
-            }
-            Self::Outdated(error) if !error.is_empty() => Some(error),
+            Self::Told(error) | Self::ExpiredAfter(error) => Some(error),
+            Self::Outdated(error) | Self::CancelledAfter(error) if !error.is_empty() => Some(error),
             _ => None,
         }
     }
@@ -150,7 +148,7 @@ impl Error {
         match self {
             Self::Told(_) => Self::NotKept,
             Self::ExpiredAfter(_) => Self::Expired,
-            Self::CancelledAfter(_) => Self::Cancelled,
+            Self::CancelledAfter(_) => Self::CancelledAfter("".into()),
             Self::Outdated(_) => Self::Outdated("".into()),
             other => other.clone(),
         }
@@ -175,6 +173,7 @@ impl Error {
             Self::Outdated(_) => OUTDATED_AFTER,
             Self::BehindKey => 14,
             Self::BehindStop => 15,
+            Self::CancelledAfter(error) if error.is_empty() => 17,
             Self::CancelledAfter(_) => CANCELLED_AFTER,
         });
         if let Self::BehindHandler(id) = self {
@@ -209,7 +208,8 @@ impl Error {
             OUTDATED_AFTER if !rest.is_empty() => Self::Outdated(text()?),
             14 => Self::BehindKey,
             15 => Self::BehindStop,
-            CANCELLED_AFTER => Self::CancelledAfter(text()?),
+            CANCELLED_AFTER if !rest.is_empty() => Self::CancelledAfter(text()?),
+            17 => Self::CancelledAfter("".into()),
             _ => return Err(Malformed("an item's error is unknown")),
         })
     }

@@ -200,8 +200,8 @@ impl ItemRecord {
         self.details.as_ref().is_some_and(|details| details.is_superseded)
     }
 
-    pub(in crate::core::jobs::queue) fn supersede(&mut self) {
-        self.details.iter_mut().for_each(|details| details.is_superseded = true);
+    pub(in crate::core::jobs::queue) fn set_superseded(&mut self, is_superseded: bool) {
+        self.details.iter_mut().for_each(|details| details.is_superseded = is_superseded);
     }
 
     /// The name of the worker that got it last.

@@ -6,12 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::iter::successors;
 
 use crate::core::jobs::queue::items::StoredQueue;
+use crate::core::jobs::queue::items::error::Error;
 use crate::core::jobs::queue::items::item_record::ItemRecord;
 use crate::core::jobs::queue::items::keys::Hold;
 use crate::core::jobs::queue::items::scopes::Scope;
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::QueueId;
-use crate::model::operation::work::{Cause, Link, State};
+use crate::model::operation::work::{Link, State};
 use crate::model::types::Level;
 
 /// How far up a flow a retry looks.
@@ -21,7 +22,8 @@ const MOST_ANCESTORS: usize = 16;
 type Returning<'a> = (u64, u64, Cow<'a, ItemRecord>);
 
 impl StoredQueue {
-    /// Whether a push of the job that died here with this id would be skipped, or a later job with its key has failed too.
+    /// Whether a push of the job that died here with this id would be skipped, or a later job with its key has succeeded or
+    /// failed too. A dead job can outlast a kept key.
     fn has_used_key_of(&self, id: u64, record: &ItemRecord) -> bool {
         let key = record.scoped_key().filter(|_| self.settings().keeps_acked_keys());
         let Some((key, keys)) = key.zip(self.keys()) else { return false };
@@ -31,8 +33,11 @@ impl StoredQueue {
                 && !self.is_kept_for_versions(&key);
         }
         let later = keys.newest_first(&key, Hold::Dead).next().filter(|it| *it > id);
-        self.is_taken(&key, false)
-            || later.and_then(|it| self.record(it)?.cause()) == Some(Cause::Failed)
+        record.is_superseded()
+            || self.is_taken(&key, false)
+            || later.and_then(|it| self.record(it)).is_some_and(|it| {
+                it.is_dead_of_failure() || matches!(it.error, Error::CancelledAfter(_))
+            })
     }
 }
 

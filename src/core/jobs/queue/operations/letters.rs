@@ -130,9 +130,7 @@ impl Queues {
         (letter.arriving.lease, letter.arriving.error) =
             (self.last_lease + 1, record.error.clone());
         letter.arriving.set_worker(record.worker().cloned());
-        if record.is_superseded() {
-            letter.arriving.supersede();
-        }
+        letter.arriving.set_superseded(record.is_superseded());
         Some((to, letter))
     }
 }

@@ -209,6 +209,7 @@ impl Queues {
     ) -> Result<JobReply, Rejection> {
         let (id, _) = self.named_queue(name)?;
         let key = Key::new(key, scope);
+        self.forget_successor(id, &key);
         let freed =
             self.change(id, |queue, _| queue.with_work(|work, _| work.indexes.free_key(&key)));
         let freed = freed.flatten().unwrap_or(0);

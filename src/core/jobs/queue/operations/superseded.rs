@@ -3,6 +3,8 @@
 //!
 //! Only the newest dead job gets the mark, because a lookup goes no further. So an ack takes a bounded time.
 
+use std::iter::once;
+
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::item_record::ItemRecord;
 use crate::core::jobs::queue::items::keys::Hold;
@@ -24,33 +26,44 @@ impl StoredQueue {
 impl Queues {
     /// The job with this id and key is done.
     pub(super) fn supersede(&mut self, id: QueueId, done: u64, key: &Key) {
-        let Some(queue) = self.queues.get(&id) else { return };
-        let (name, letters) =
-            (queue.name.clone(), queue.texts().and_then(|it| self.find(it.dead_queue.as_deref()?)));
-        self.mark_newest(id, key, Hold::Dead, |its, _| its < done);
-        if let Some(letters) = letters {
-            self.mark_newest(letters, key, Hold::Waits, |_, letter| {
-                letter.source().is_some_and(|it| it.id < done && name == (*it.queue).into())
-            });
-        }
+        self.mark_newest(id, key, |died_as, dead| {
+            dead.is_superseded() || died_as < done && dead.scoped_key().as_ref() == Some(key)
+        });
     }
 
+    /// An operator frees a key, so that its dead job can run after all.
+    pub(super) fn forget_successor(&mut self, id: QueueId, key: &Key) {
+        self.mark_newest(id, key, |_, _| false);
+    }
+
+    /// Decides on the newest dead job with a key, and on the newest dead letter. `is_superseded` gets the id with which it died.
     fn mark_newest(
         &mut self,
         id: QueueId,
         key: &Key,
-        hold: Hold,
-        is_earlier: impl Fn(u64, &ItemRecord) -> bool,
+        is_superseded: impl Fn(u64, &ItemRecord) -> bool,
     ) {
-        let unmarked = self.queues.get(&id).and_then(|queue| {
-            let item = queue.keys()?.newest_first(key, hold).next()?;
-            let record = queue.record(item).filter(|it| !it.is_superseded())?;
-            (record.scoped_key().as_ref() == Some(key) && is_earlier(item, &record)).then_some(item)
-        });
-        if let Some(item) = unmarked {
-            self.change(id, |queue, _| {
-                queue.with_work(|work, ready| work.change(ready, item, ItemRecord::supersede))
+        let Some(queue) = self.queues.get(&id) else { return };
+        let (name, letters) =
+            (queue.name.clone(), queue.texts().and_then(|it| self.find(it.dead_queue.as_deref()?)));
+        for (place, hold) in once((id, Hold::Dead)).chain(letters.map(|it| (it, Hold::Waits))) {
+            let change = self.queues.get(&place).and_then(|queue| {
+                let item = queue.keys()?.newest_first(key, hold).next()?;
+                let record = queue.record(item)?;
+                let died_as = match hold {
+                    Hold::Dead => item,
+                    _ => record.source().filter(|it| name == (*it.queue).into())?.id,
+                };
+                let mark = is_superseded(died_as, &record);
+                (mark != record.is_superseded()).then_some((item, mark))
             });
+            if let Some((item, mark)) = change {
+                self.change(place, |queue, _| {
+                    queue.with_work(|work, ready| {
+                        work.change(ready, item, |it| it.set_superseded(mark))
+                    })
+                });
+            }
         }
     }
 }

@@ -72,17 +72,17 @@ impl Line {
         all.filter(|id| key.1.is_none() || !self.items[id].is_superseded).max()
     }
 
-    /// A job with this id and key is done: here, or else in the `source` of dead letters.
-    pub(crate) fn supersede(&mut self, done: u64, key: Key<'_>, source: Option<&str>) {
+    /// A job with this id and key is `done`, or else the key is freed: here, or in the `source` of dead letters.
+    pub(crate) fn supersede(&mut self, done: Option<u64>, key: Key<'_>, source: Option<&str>) {
         let newest = match source {
-            Some(_) => self.newest(key, false),
+            Some(_) => self.newest(key, false).filter(|id| self.items[id].source() == source),
             None => self.with_key(key).into_iter().rfind(|it| self.items[it].state == State::Dead),
         };
         let Some(id) = newest else { return };
         let job = self.item(id);
-        let died_as =
-            source.map_or(Some(id), |_| job.source_id().filter(|_| job.source() == source));
-        if job.scope.as_deref() == key.1 && died_as.is_some_and(|it| it < done) {
+        let died_as = source.and(job.source_id()).unwrap_or(id);
+        job.is_superseded &= done.is_some();
+        if job.scope.as_deref() == key.1 && done.is_some_and(|it| died_as < it) {
             job.is_superseded = true;
             self.seen.push("superseded");
         }
@@ -99,7 +99,10 @@ impl Line {
         let dead = self.with_key(key).into_iter().rfind(|it| self.items[it].state == State::Dead);
         self.skips(&options)
             || options.replace.is_none()
-                && dead.is_some_and(|it| it > id && self.items[&it].has_failed())
+                && (job.is_superseded
+                    || dead.is_some_and(|it| {
+                        it > id && (self.items[&it].has_failed() || self.items[&it].had_failed)
+                    }))
     }
 
     pub(crate) fn key_status(&self, key: Key<'_>, clock: u64) -> KeyStatus {

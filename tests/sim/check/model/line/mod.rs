@@ -18,8 +18,8 @@ use ftqueue::testing::work::{
 };
 use ftqueue::testing::{Level, Name, QueueId, Rejection, Timing};
 
-use self::keys::{Kept, Key};
-pub(super) use self::keys::{key_of, meet};
+use self::keys::Kept;
+pub(super) use self::keys::{Key, key_of, meet};
 use self::overlaps::is_hold;
 use super::group_rate::GroupRates;
 use super::rate::{Rate, burst_of};
@@ -75,6 +75,8 @@ pub(super) struct Known {
     is_outdated: bool,
     /// Whether it has died, and a later job with its key and scope has then succeeded.
     is_superseded: bool,
+    /// While it is dead: whether it had failed before its cancel.
+    had_failed: bool,
     /// Whether its lease ended by itself, and still counts.
     claimed: bool,
     /// While it is dead: whether it moves to the dead queue with a later tick.
@@ -123,6 +125,7 @@ impl Known {
             has_expired: false,
             is_outdated: false,
             is_superseded: false,
+            had_failed: false,
             claimed: false,
             waits: false,
             stops_at: None,
@@ -460,7 +463,7 @@ impl Line {
         let options = self.items[&id].options();
         let is_done = self.finish(id, clock);
         if let Some(key) = key_of(&options).filter(|(_, scope)| is_done && scope.is_some()) {
-            self.supersede(id, key, None);
+            self.supersede(Some(id), key, None);
             self.succeeded.push((id, options));
         }
         parent.iter().filter(|_| is_done).for_each(|it| self.review_successors(it, clock));
@@ -548,7 +551,7 @@ impl Line {
         }
         let item = self.item(id);
         (item.attempts, item.expires, item.has_expired) = (0, None, false);
-        item.is_superseded = false;
+        (item.is_superseded, item.had_failed) = (false, false);
         if !self.hold_behind_stop(id) {
             self.item(id).place = 0;
             self.make_ready(id);
@@ -586,7 +589,7 @@ impl Line {
                 let told = item.error.as_deref().filter(|it| *it != "lease ended");
                 let text =
                     told.map_or("cancelled".into(), |it| format!("cancelled; last error: {it}"));
-                (item.error, item.ended) = (Some(text.into()), 0);
+                (item.error, item.ended, item.had_failed) = (Some(text.into()), 0, true);
                 self.seen.push("failed_cancelled");
             }
             (ItemAction::Cancel | ItemAction::CancelQuietly, state) => {

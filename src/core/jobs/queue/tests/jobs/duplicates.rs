@@ -194,3 +194,28 @@ fn a_failed_job_can_be_cancelled_once_except_in_an_old_log() {
         );
     }
 }
+
+#[test]
+fn a_job_whose_work_is_done_stays_dead_after_its_kept_key_has_expired() {
+    for (mut queues, work) in ways(Level::SIGNALS, &[1]) {
+        bury(&mut queues, scoped("a"));
+        finish(&mut queues, scoped("a"));
+        (0..101).for_each(|_| tick(&mut queues));
+        assert_eq!(call(&mut queues, work.clone()), Ok(JobReply::ChangedExcept(0, 1)));
+        let free = JobOp::FreeKey { queue: "q".into(), key: "k".into(), scope: None };
+        assert_eq!(call(&mut queues, free), Ok(JobReply::Changed(0)));
+        assert_eq!(call(&mut queues, work), Ok(JobReply::Changed(1)));
+    }
+}
+
+#[test]
+fn the_cancel_of_a_failed_job_lets_no_earlier_one_with_its_key_come_back() {
+    let queues = &mut keeping(Level::SIGNALS);
+    bury(queues, keyed());
+    push_with(queues, "q", &[keyed()]);
+    let lease = next(queues, "q").lease;
+    release(queues, lease, Released::Dead, "").unwrap();
+    call(queues, change(ItemAction::Cancel, &[2])).unwrap();
+    let retry = change(ItemAction::Retry, &[1]);
+    assert_eq!(call(&mut again(queues), retry), Ok(JobReply::ChangedExcept(0, 1)));
+}
