@@ -311,3 +311,17 @@ async fn a_caller_who_cannot_see_the_deletion_is_told_so() {
     assert!(reader.exit == 1 && reader.err.contains("shows no deletion"), "{reader:?}");
     assert_eq!(each(&records(&admin.out), "body"), json!(["old"]));
 }
+
+#[tokio::test]
+async fn undoing_a_purge_runs_no_job_that_was_cancelled_after_the_backup() {
+    let (cluster, folder) = (Cluster::start_with(1, &[QUICK]).await, tempfile::tempdir().unwrap());
+    let [backup, file] = ["backup", "jobs"].map(|it| folder.path().join(it).display().to_string());
+    said(&cluster, "send q failed withdrawn");
+    bury(&client_of(&cluster), "q", 1, "503").await;
+    for line in [&format!("backup {backup}"), "cancel q 2", "purge q --yes"] {
+        said(&cluster, line);
+    }
+    fs::write(&file, said(&cluster, &format!("export q --backup {backup} --purged")).0).unwrap();
+    said(&cluster, &format!("import q {file} --failed"));
+    assert_eq!(bodies(&cluster, "q"), json!(["failed"]));
+}

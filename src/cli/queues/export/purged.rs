@@ -56,8 +56,9 @@ pub(super) struct Purged {
     gap: Option<(u64, u64)>,
     /// The names of the backup's cluster and of the one that answered, if they differ.
     clusters: Option<[String; 2]>,
-    /// For those that died or were retried after the backup: the sequence of the last such event, and whether it left them dead.
-    fates: HashMap<u64, (u64, bool)>,
+    /// For those that died or were retried after the backup: the sequence of the last such event, whether it left them dead,
+    /// and their error if they did not fail. An import tells by that which jobs must not run.
+    fates: HashMap<u64, (u64, bool, Option<&'static str>)>,
     /// Those that died after the backup, and so lost their places in their groups.
     died: Ids,
     /// Those that saved a checkpoint, started children or began to wait after the backup.
@@ -145,7 +146,8 @@ impl Purged {
         } else if event.sequence >= backup_sequence && !event.state.is_empty() && self.has(event.id)
         {
             let fate = self.fates.entry(event.id).or_default();
-            *fate = (*fate).max((event.sequence, event.state == "dead"));
+            let error = ["cancelled", "expired"].into_iter().find(|it| *it == event.kind);
+            *fate = (*fate).max((event.sequence, event.state == "dead", error));
             if event.state == "dead" {
                 self.died.insert(event.id);
             }
@@ -155,8 +157,13 @@ impl Purged {
     /// Makes a job of the backup dead or alive, as it was when it was removed.
     pub(super) fn update(&self, item: &mut Item, place: &mut GroupPlace) {
         match self.fates.get(&item.id) {
-            Some((_, true)) => item.set_state(State::Dead),
-            Some((turn, false)) if item.state() == State::Dead || self.died.contains(item.id) => {
+            Some((_, true, error)) => {
+                item.set_state(State::Dead);
+                error.inspect(|it| (*it).clone_into(&mut item.last_error));
+            }
+            Some((turn, false, _))
+                if item.state() == State::Dead || self.died.contains(item.id) =>
+            {
                 item.set_state(State::Ready);
                 item.expire_time = None;
                 if !item.group.is_empty() {
