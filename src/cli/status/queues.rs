@@ -98,7 +98,8 @@ pub(super) fn paragraphs(queues: &[QueueStatus], cures: impl Fn(&[&str]) -> Stri
         others.retain(|it| *it != worst.name);
         let total = queues.iter().map(dead).fold(0, u64::saturating_add);
         paragraphs.push(format!(
-            "{total} {} dead in {}. `ftqueue tasks {name}` shows why, and `ftqueue retry {name} --failed` retries failed jobs.",
+            "{total} {} dead in {}. `ftqueue tasks {name}` shows why, and `ftqueue retry {name} --failed` retries failed jobs. \
+             They keep their finished steps: if a failure handler has undone those, retry with --from-start instead.",
             if total == 1 { "job is" } else { "jobs are" },
             first_of(&worst.name, &others),
             name = quoted_visibly(&worst.name)
