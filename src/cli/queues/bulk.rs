@@ -30,7 +30,7 @@ pub(super) struct Bulk<'a> {
     pub(super) caller: Caller,
     pub(super) queue: &'a str,
     pub(super) change: Change,
-    /// The dead letters that a retry or a purge takes too.
+    /// The dead letters that it takes too.
     pub(super) letters: Letters,
 }
 
@@ -78,7 +78,8 @@ impl Bulk<'_> {
             None if self.caller.json => {}
             None => tell(&format!("found {found}")),
         }
-        let retried = if self.change == Change::Remove { 0 } else { letters::count(&self.letters) };
+        let moves = matches!(self.change, Change::Retry | Change::RetryNow);
+        let retried = if moves { letters::count(&self.letters) } else { 0 };
         let why_not_all = match retried {
             0 if self.change == Change::RetryNow => {
                 "the others wait for children or a signal, or had changed since they were found"
@@ -151,7 +152,9 @@ impl Bulk<'_> {
                 show(changed);
             };
             result = match self.change {
-                Change::Remove => letters::remove(&self.caller, &self.letters, note).await,
+                Change::Cancel | Change::Remove => {
+                    letters::change(&self.caller, self.change, &self.letters, note).await
+                }
                 _ => letters::retry(&self.caller, &self.letters, note).await,
             };
         }

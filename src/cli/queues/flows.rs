@@ -96,10 +96,10 @@ async fn change(
             Ok(counts) => counts.jobs < ids.len() as u64,
             Err(error) => error.reason() == "ITEM_NOT_FOUND",
         };
-        if action == FlowAction::Cancel || !is_missing {
+        if !is_missing {
             return own;
         }
-        let letters = retry_letters(bulk, action, (ids, filter)).await?;
+        let letters = change_letters(bulk, action, (ids, filter)).await?;
         match own {
             Err(error) if letters == 0 => Err(error),
             own => {
@@ -140,13 +140,18 @@ async fn change(
     Ok(Exit::Ok)
 }
 
-/// Moves the dead letters with these ids back, or else the newest one with the filter's key. A letter has no children left.
-async fn retry_letters(
+/// Cancels the dead letters with these ids or the filter's key, or moves them back: by key, only the newest. A letter has no children left.
+async fn change_letters(
     Bulk { caller, queue, .. }: &Bulk<'_>,
     action: FlowAction,
     (ids, filter): (&[u64], &FilterArguments),
 ) -> Result<u64, CallError> {
     let (dead, mut count) = (filter.for_items(&[ItemState::Dead]), 0);
+    if action == FlowAction::Cancel {
+        let found = letters::of_queue(caller, queue, (&dead, ids)).await?;
+        letters::change(caller, Change::Cancel, &found, |more| count += more).await?;
+        return Ok(count);
+    }
     let mut found = Places::of(caller, queue).await?.select(caller, &dead, ids).await?;
     found.retain(|(_, letters)| !letters.ids().is_empty());
     for (place, letters) in &mut found {

@@ -165,21 +165,31 @@ pub(super) async fn retry(
     Ok(())
 }
 
+/// The letters that a queue has in its dead-letter queue, and that match a filter of dead jobs. They had one of the `ids`, if any.
+pub(super) async fn of_queue(
+    caller: &Caller,
+    queue: &str,
+    (filter, ids): (&Filter, &[u64]),
+) -> Result<Letters, CallError> {
+    Places::beyond(caller, queue, false).await?.select(caller, filter, ids).await
+}
+
 pub(super) fn is_at_limit(error: &CallError) -> bool {
     error.reason() == "QUEUE_AT_LIMIT"
 }
 
-/// As [`retry`], to remove them.
-pub(super) async fn remove(
+/// As [`retry`], to cancel or remove them.
+pub(super) async fn change(
     caller: &Caller,
+    change: Change,
     letters: &Letters,
     mut progress: impl FnMut(u64),
 ) -> Result<(), CallError> {
     for (queue, selected) in letters {
         let mut before = 0;
         let note =
-            |(_, removed): (u64, u64)| progress(removed - std::mem::replace(&mut before, removed));
-        caller.client.change_jobs(queue, Change::Remove, selected, note).await?;
+            |(_, changed): (u64, u64)| progress(changed - std::mem::replace(&mut before, changed));
+        caller.client.change_jobs(queue, change, selected, note).await?;
     }
     Ok(())
 }

@@ -12,6 +12,7 @@ use super::tasks::hint_at_events;
 use super::{flows, interruptible, jobs, retry_failed, tell};
 use crate::cli::exit::Exit;
 use crate::client::{CallError, Cause, Change, Client, Filter, FlowAction, ItemState, Selection};
+use crate::core::jobs::queue::NOT_KEPT;
 use crate::model::operation::work::limits::MAX_IDS;
 
 /// The arguments of `retry`.
@@ -75,6 +76,16 @@ pub(super) async fn retry(arguments: RetryArguments) -> io::Result<Exit> {
     let bulk = arguments.queue.bulk(if arguments.now { Change::RetryNow } else { Change::Retry });
     let (caller, queue) = (bulk.caller.clone(), bulk.queue);
     hint_at_events(&caller, queue, &arguments.filter).await;
+    let dead = arguments.filter.for_items(&[ItemState::Dead]);
+    if !dead.0.error.is_empty()
+        && !NOT_KEPT.contains(&dead.0.error)
+        && let Ok(count @ 1..) = count_failed(&bulk, dead.error(NOT_KEPT)).await
+    {
+        tell(&format!(
+            "this leaves out {} whose error was dropped for lack of memory: --error 'not kept' finds those",
+            jobs(count)
+        ));
+    }
     let exit = retry_chosen(bulk, &arguments).await;
     tell_of_skipped(&caller.client);
     if matches!(exit, Ok(Exit::Ok)) && !arguments.consent.dry_run {
@@ -240,7 +251,7 @@ async fn retry_dead(bulk: &Bulk<'_>, ids: &[u64]) -> io::Result<Exit> {
 The jobs become dead, with the error `cancelled`, so `ftqueue retry` can run them again. `ftqueue work` and the libraries' \
 workers notice within about 2 seconds. Other workers notice when they next renew the lease.
 
-An id can be that of a running, waiting or failed job. A filter finds running jobs, unless it has --state or --waiting. It asks first; a script \
+An id can be that of a running, waiting or failed job, also of a dead letter. A filter finds running jobs, unless it has --state or --waiting. It asks first; a script \
 must pass --yes. `ftqueue workers` shows which jobs run longest. A filter leaves out failure handlers, unless --task names them.
 
 --with-children takes ids, or --key for all jobs with that key, and then does not ask. With any other filter, it cancels the \
@@ -275,22 +286,25 @@ pub(crate) struct CancelArguments {
 
 /// Runs `cancel`.
 pub(super) async fn cancel(arguments: CancelArguments) -> io::Result<Exit> {
-    use ItemState::{Delayed, Leased, Ready};
+    use ItemState::{Dead, Delayed, Leased, Ready};
     let CancelArguments { queue, ids, waiting, with_children, consent, filter } = arguments;
-    let bulk = queue.bulk(Change::Cancel);
-    if filter.state() == Some(ItemState::Dead) {
-        tell("a dead job can be cancelled only by its id: `ftqueue purge` removes many");
-        return Ok(Exit::Usage);
-    }
+    let (mut bulk, named) = (queue.bulk(Change::Cancel), Selection::from_iter(ids.iter().copied()));
+    let dead = filter.for_items(&[Dead]);
     hint_at_events(&bulk.caller, bulk.queue, &filter).await;
     if with_children {
         let how = (FlowAction::Cancel, &[Leased, Ready, Delayed][..]);
         return flows::change_chosen(&bulk, how, (&ids, &filter), consent).await;
     }
+    if !ids.is_empty() || filter.state() == Some(Dead) && filter.contradiction().is_none() {
+        bulk.letters = match letters::of_queue(&bulk.caller, bulk.queue, (&dead, named.ids())).await
+        {
+            Ok(letters) => letters,
+            Err(error) => return bulk.failed(0, &error).await,
+        };
+    }
     if !ids.is_empty() {
-        let named = Selection::from_iter(ids);
         let exit = bulk
-            .run(&named, named.ids().len() as u64, "the others never existed, have finished or expired, are dead letters, or were cancelled already, perhaps by a call whose response was lost")
+            .run(&named, named.ids().len() as u64, "the others never existed, have finished or expired, or were cancelled already, perhaps by a call whose response was lost")
             .await?;
         if exit == Exit::Ok {
             flows::hint_at_children(&bulk, named.ids()).await;
@@ -308,12 +322,33 @@ pub(super) async fn cancel(arguments: CancelArguments) -> io::Result<Exit> {
             Err(error) => return bulk.failed(0, &error).await,
         }
     }
+    if filter.state().is_none()
+        && filter.simple() != Some(Simple::All)
+        && !bulk.caller.json
+        && let Ok(count @ 1..) = count_failed(&bulk, dead).await
+    {
+        tell(&format!(
+            "this leaves out {}, which a retry would run: to cancel those, use --state dead",
+            flows::counted(count, "failed job", "failed jobs")
+        ));
+    }
     let states = if waiting { &[Leased, Ready, Delayed][..] } else { &[Leased][..] };
     if filter.contradiction().is_none() {
         flows::hint_at_parents(&bulk, filter.for_items(states)).await;
     }
     let question = |items: &str| format!("Cancel {items}?");
     bulk.by_filter((&filter, states), consent, Some(question)).await
+}
+
+/// How many failed jobs and dead letters match a filter of dead jobs.
+async fn count_failed(bulk: &Bulk<'_>, filter: Filter) -> Result<u64, CallError> {
+    let (client, filter) = (&bulk.caller.client, filter.cause(Cause::Failed));
+    let mut count = client.select_jobs(bulk.queue, &filter).await?.ids().len();
+    for (place, filter) in Places::beyond(&bulk.caller, bulk.queue, false).await?.searches(&filter)
+    {
+        count += client.select_jobs(&place.queue, &filter).await?.ids().len();
+    }
+    Ok(count as u64)
 }
 
 async fn count_waiting(bulk: &Bulk<'_>, filter: &FilterArguments) -> Result<u64, CallError> {

@@ -125,7 +125,7 @@ async fn nothing_changes_without_consent_or_with_a_wrong_filter() {
         (&["purge", "q", "--yes", "--group", ""], 2, "--group"),
         (&["purge", "q", "--yes", "--since", "1h", "--before", "2h"], 2, "must be earlier"),
         (&["purge", "q", "--yes", "--before", "yesterday"], 2, "such as 90m"),
-        (&["cancel", "q", "--yes", "--state", "dead"], 2, "cannot be cancelled"),
+        (&["cancel", "q", "--state", "dead"], 2, "Cancel 2 dead jobs of q? Cannot ask"),
         (&["retry", "q", "--state", "delayed"], 2, "--now"),
     ] {
         let ran = run(&cluster, words);

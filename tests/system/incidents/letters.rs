@@ -107,3 +107,17 @@ async fn a_cancel_names_the_jobs_that_wait_and_can_take_them() {
     ok(&cluster, &words("send q other"));
     assert_eq!(said(&cluster, "cancel q --group g --waiting --yes").0, "cancelled 19 jobs of q\n");
 }
+
+#[tokio::test]
+async fn a_cancel_keeps_a_dead_letter_from_being_retried() {
+    for line in
+        ["q 2", "q 2 --with-children", "q --key b --with-children", "q --key b --state dead --yes"]
+    {
+        let cluster = with_letters().await;
+        let (out, err) = said(&cluster, "cancel q --key b --waiting --yes");
+        assert!(out.contains(" 0 jobs") && err.contains("leaves out 1 failed job"), "{out}{err}");
+        assert!(said(&cluster, &format!("cancel {line}")).0.contains("cancelled 1 job"), "{line}");
+        said(&cluster, "retry q --failed");
+        assert_eq!(bodies(&cluster, "q"), json!(["a", "c"]), "{line}");
+    }
+}
