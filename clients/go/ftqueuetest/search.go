@@ -79,7 +79,7 @@ func (f *Fake) isDuplicate(j *job, chosen []*job) bool {
 			isHeld = true
 		}
 	}
-	hasLater := last != j && (last.firstCause == api.CauseFailed || slices.Contains(chosen, last))
+	hasLater := last != j && (last.firstCause == api.CauseFailed || last.isSuperseded || slices.Contains(chosen, last))
 	return isHeld || (!j.Replace && (j.isSuperseded || hasLater))
 }
 

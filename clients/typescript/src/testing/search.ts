@@ -52,7 +52,8 @@ export function isDuplicate(store: Store, job: Stored, chosen: Stored[] = []): b
   if (replace) return holders.some((it) => !it.replace);
   if (job.isSuperseded) return true;
   const last = same.findLast(isDead) ?? job;
-  return holders.length > 0 || (last !== job && (last.firstCause === "CAUSE_FAILED" || chosen.includes(last)));
+  const hasLater = last !== job && (last.firstCause === "CAUSE_FAILED" || last.isSuperseded || chosen.includes(last));
+  return holders.length > 0 || hasLater;
 }
 
 /** Returns how many jobs it has changed, and skipped. Without ids, it takes the first 1,000 that match. */

@@ -31,7 +31,13 @@ impl Model {
             let once = key_of(&options).filter(|_| line.keeps_keys() && options.replace.is_none());
             let has_rival =
                 once.is_some_and(|key| chosen.iter().any(|it| meet(key_of(it).unwrap(), key)));
-            if has_rival || line.has_used_key_of(died_as, job) || self.has_duplicate_above(job) {
+            let is_done = from != to
+                && once.is_some_and(|key| self.queues[&from].has_superseded_letter_after(job, key));
+            if has_rival
+                || is_done
+                || line.has_used_key_of(died_as, job)
+                || self.has_duplicate_above(job)
+            {
                 skipped.push(id);
             } else if once.is_some() {
                 chosen.push(options);

@@ -68,7 +68,7 @@ def is_duplicate(store: Store, entry: Entry, chosen: Collection[Entry] = ()) -> 
     last = [it for it in same if it.status == "dead"][-1]
     return (
         queue.is_kept(item, store.now)
-        or (not item.replace and entry.is_superseded)
+        or (not item.replace and (entry.is_superseded or last.is_superseded))
         or any(it.status != "dead" and not (item.replace and it.item.replace) for it in same)
         or (not item.replace and last is not entry and (last.first_cause == "failed" or last in chosen))
     )

@@ -26,17 +26,20 @@ impl StoredQueue {
     /// failed too. A dead job can outlast a kept key.
     fn has_used_key_of(&self, id: u64, record: &ItemRecord) -> bool {
         let key = record.scoped_key().filter(|_| self.settings().keeps_acked_keys());
-        let Some((key, keys)) = key.zip(self.keys()) else { return false };
+        let Some(key) = key else { return false };
         if record.replaces() {
             return self.is_taken(&key, true)
                 && self.replaceable(&key).is_none()
                 && !self.is_kept_for_versions(&key);
         }
-        let later = keys.newest_first(&key, Hold::Dead).next().filter(|it| *it > id);
+        let newest = self.keys().and_then(|it| it.newest_first(&key, Hold::Dead).next());
+        let later = newest.filter(|it| *it > id);
         record.is_superseded()
             || self.is_taken(&key, false)
             || later.and_then(|it| self.record(it)).is_some_and(|it| {
-                it.is_dead_of_failure() || matches!(it.error, Error::CancelledAfter(_))
+                it.is_dead_of_failure()
+                    || it.is_superseded()
+                    || matches!(it.error, Error::CancelledAfter(_))
             })
     }
 }
@@ -60,8 +63,18 @@ impl Queues {
         let target = self.queues.get(&to).filter(|it| it.settings().keeps_acked_keys());
         let Some(target) = target else { return BTreeSet::new() };
         let letters = items.iter().filter_map(|item| {
-            let record = from.record(*item)?;
-            let id = record.source().filter(|it| self.find(&it.queue) == Some(to))?.id;
+            let mut record = from.record(*item)?;
+            let died_as = |it: &ItemRecord| {
+                Some(it.source().filter(|it| self.find(&it.queue) == Some(to))?.id)
+            };
+            let id = died_as(&record)?;
+            // Only the newest letter with a key has the mark.
+            let newest = record
+                .scoped_key()
+                .and_then(|key| from.record(from.keys()?.newest_first(&key, Hold::Waits).next()?));
+            if newest.is_some_and(|it| it.is_superseded() && died_as(&it) > Some(id)) {
+                record.to_mut().set_superseded(true);
+            }
             Some((id, *item, record))
         });
         self.duplicates(target, letters.collect())

@@ -88,6 +88,15 @@ impl Line {
         }
     }
 
+    /// Whether the newest waiting job with this key is a superseded letter that died after this one, in the same queue.
+    pub(crate) fn has_superseded_letter_after(&self, letter: &Known, key: Key<'_>) -> bool {
+        self.newest(key, false).map(|id| &self.items[&id]).is_some_and(|it| {
+            it.is_superseded
+                && it.source() == letter.source()
+                && it.source_id() > letter.source_id()
+        })
+    }
+
     pub(crate) fn keeps_keys(&self) -> bool {
         self.settings.keep_keys > 0 && self.settings.key_window == 0
     }
@@ -101,7 +110,10 @@ impl Line {
             || options.replace.is_none()
                 && (job.is_superseded
                     || dead.is_some_and(|it| {
-                        it > id && (self.items[&it].has_failed() || self.items[&it].had_failed)
+                        it > id
+                            && (self.items[&it].has_failed()
+                                || self.items[&it].had_failed
+                                || self.items[&it].is_superseded)
                     }))
     }
 

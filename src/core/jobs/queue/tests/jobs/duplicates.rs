@@ -209,6 +209,22 @@ fn a_job_whose_work_is_done_stays_dead_after_its_kept_key_has_expired() {
 }
 
 #[test]
+fn so_does_an_older_job_that_has_no_mark_itself() {
+    for (mut queues, work) in ways(Level::SIGNALS, &[1]) {
+        bury(&mut queues, scoped("a"));
+        if let JobOp::Move { .. } = work {
+            bury(&mut queues, scoped("a"));
+        } else {
+            push_with(&mut queues, "q", &[scoped("a")]);
+            call(&mut queues, change(ItemAction::Cancel, &[2])).unwrap();
+        }
+        finish(&mut queues, scoped("a"));
+        (0..101).for_each(|_| tick(&mut queues));
+        std::assert_matches!(call(&mut queues, work), Ok(JobReply::ChangedExcept(0, 1..)));
+    }
+}
+
+#[test]
 fn the_cancel_of_a_failed_job_lets_no_earlier_one_with_its_key_come_back() {
     let queues = &mut keeping(Level::SIGNALS);
     bury(queues, keyed());
