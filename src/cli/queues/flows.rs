@@ -96,7 +96,8 @@ async fn change(
             Ok(counts) => counts.jobs < ids.len() as u64,
             Err(error) => error.reason() == "ITEM_NOT_FOUND",
         };
-        if !is_missing {
+        // Other jobs with the key can be dead letters.
+        if !is_missing && !(action == FlowAction::Cancel && key.is_some() && own.is_ok()) {
             return own;
         }
         let letters = change_letters(bulk, action, (ids, filter)).await?;

@@ -3,7 +3,7 @@
 use super::{Caller, named, tell};
 use crate::cli::output::paste::quoted_visibly;
 use crate::client::{CallError, Change, Filter, ItemState, QueueInfo, Selection};
-use crate::model::operation::work::limits::MAX_TOUCHED;
+use crate::model::operation::work::limits::{HANDLER, MAX_TOUCHED};
 use crate::net::proto::{DeadLetters, GetQueueReportRequest};
 
 /// Dead letters, with the names of the queues that have them.
@@ -166,12 +166,29 @@ pub(super) async fn retry(
 }
 
 /// The letters that a queue has in its dead-letter queue, and that match a filter of dead jobs. They had one of the `ids`, if any.
+/// As in the queue itself, a filter finds failure handlers only by their task.
 pub(super) async fn of_queue(
     caller: &Caller,
     queue: &str,
     (filter, ids): (&Filter, &[u64]),
 ) -> Result<Letters, CallError> {
-    Places::beyond(caller, queue, false).await?.select(caller, filter, ids).await
+    let (client, mut letters) = (&caller.client, Letters::new());
+    for (place, mut filter) in Places::beyond(caller, queue, false).await?.searches(filter) {
+        for some in ids.chunks(MAX_TOUCHED) {
+            filter.0.source_ids = some.to_vec();
+            letters.push((place.queue.clone(), client.select_jobs(&place.queue, &filter).await?));
+        }
+        if ids.is_empty() {
+            let mut found = client.select_jobs(&place.queue, &filter).await?;
+            let settings = client.get_queue(queue).await?.answer;
+            for task in settings.on_failure().iter().filter(|_| filter.0.task.is_empty()) {
+                let handlers = filter.clone().task(format!("{task}{HANDLER}"));
+                found.leave_out(&client.select_jobs(&place.queue, &handlers).await?);
+            }
+            letters.push((place.queue.clone(), found));
+        }
+    }
+    Ok(letters)
 }
 
 pub(super) fn is_at_limit(error: &CallError) -> bool {

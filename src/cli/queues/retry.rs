@@ -291,21 +291,24 @@ pub(super) async fn cancel(arguments: CancelArguments) -> io::Result<Exit> {
     let (mut bulk, named) = (queue.bulk(Change::Cancel), Selection::from_iter(ids.iter().copied()));
     let dead = filter.for_items(&[Dead]);
     hint_at_events(&bulk.caller, bulk.queue, &filter).await;
+    if with_children && filter.state() == Some(Dead) {
+        tell(
+            "--state dead cannot be used with --with-children: name the flows by their ids or --key",
+        );
+        return Ok(Exit::Usage);
+    }
     if with_children {
         let how = (FlowAction::Cancel, &[Leased, Ready, Delayed][..]);
         return flows::change_chosen(&bulk, how, (&ids, &filter), consent).await;
     }
-    if !ids.is_empty() || filter.state() == Some(Dead) && filter.contradiction().is_none() {
-        bulk.letters = match letters::of_queue(&bulk.caller, bulk.queue, (&dead, named.ids())).await
-        {
+    if filter.state() == Some(Dead) && filter.contradiction().is_none() {
+        bulk.letters = match letters::of_queue(&bulk.caller, bulk.queue, (&dead, &[])).await {
             Ok(letters) => letters,
             Err(error) => return bulk.failed(0, &error).await,
         };
     }
     if !ids.is_empty() {
-        let exit = bulk
-            .run(&named, named.ids().len() as u64, "the others never existed, have finished or expired, or were cancelled already, perhaps by a call whose response was lost")
-            .await?;
+        let exit = interruptible(cancel_named(&bulk, &named)).await?;
         if exit == Exit::Ok {
             flows::hint_at_children(&bulk, named.ids()).await;
         }
@@ -338,6 +341,25 @@ pub(super) async fn cancel(arguments: CancelArguments) -> io::Result<Exit> {
     }
     let question = |items: &str| format!("Cancel {items}?");
     bulk.by_filter((&filter, states), consent, Some(question)).await
+}
+
+/// The search for dead letters comes last, so that it neither delays nor prevents the stop of a running job.
+async fn cancel_named(bulk: &Bulk<'_>, named: &Selection) -> io::Result<Exit> {
+    let (caller, total) = (&bulk.caller, named.ids().len() as u64);
+    let (mut count, mut error) = bulk.apply(named, total).await;
+    if error.is_none() && count < total {
+        let cancel = async {
+            let found =
+                letters::of_queue(caller, bulk.queue, (&Filter::default(), named.ids())).await?;
+            letters::change(caller, Change::Cancel, &found, |more| count += more).await
+        };
+        error = cancel.await.err();
+    }
+    let exit = bulk.end(count, error).await?;
+    if exit == Exit::Ok && count < total {
+        caller.hint("the others never existed, have finished or expired, or were cancelled already, perhaps by a call whose response was lost");
+    }
+    Ok(exit)
 }
 
 /// How many failed jobs and dead letters match a filter of dead jobs.

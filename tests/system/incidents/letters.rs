@@ -120,4 +120,8 @@ async fn a_cancel_keeps_a_dead_letter_from_being_retried() {
         said(&cluster, "retry q --failed");
         assert_eq!(bodies(&cluster, "q"), json!(["a", "c"]), "{line}");
     }
+    let cluster = with_letters().await;
+    said(&cluster, "send q again --key b");
+    let out = said(&cluster, "cancel q --key b --with-children").0;
+    assert!(out.contains("cancelled 2 jobs"), "a live job hides no letter: {out}");
 }
