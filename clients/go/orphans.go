@@ -69,7 +69,8 @@ func (r *release) settleOrphans(ctx context.Context, queue string, notes []note)
 // settle cancels the job that it makes up, and those that hold up the group. It reports whether none is left.
 func (r *release) settle(ctx context.Context, n note) (bool, error) {
 	if !r.lacks(n.Queue, n.Task) {
-		return true, nil
+		// A deploy step writes the note before the new workers start.
+		return time.Since(n.time) > 24*time.Hour, nil
 	}
 	waiting := []api.State{api.StateReady, api.StateDelayed}
 	filter := api.ItemFilter{States: append(slices.Clip(waiting), api.StateLeased), Task: n.Task, Group: n.Group}

@@ -191,6 +191,7 @@ def test_a_deploy_step_leaves_the_jobs_of_a_deleted_schedule_to_the_workers(clie
     behind = Worker(before)
     client.push("default", [client.list_schedules("default")[0].item])
     after.declare(prune=True)
+    behind.round()
     assert [item.state for item in client.list_items("default")] == ["ready"]
     behind.leave()
     Worker(after)

@@ -7,6 +7,7 @@ import type { Item, Schedule } from "../generated/api.js";
 import { chunks, oneLine } from "../tasks/items.js";
 import type { Registry } from "../tasks/registry.js";
 import { pages } from "../tasks/tree.js";
+import { DAY } from "../time.js";
 import { type Note, newNote, type Register } from "./register.js";
 
 const WAITING = ["STATE_READY", "STATE_DELAYED"] as const;
@@ -41,7 +42,9 @@ export class Orphans {
   async settle(queue: string, notes: Note[]): Promise<void> {
     for (const note of notes.filter((it) => it.queue === queue)) {
       try {
-        if (!this.#has(note.task) && !(await this.#settle(note))) continue;
+        // A deploy step writes the note before the new workers start, so an old one leaves it to them.
+        const isOver = this.#has(note.task) ? Date.now() - note.time > DAY : await this.#settle(note);
+        if (!isOver) continue;
       } catch (error) {
         this.#refused(queue, error);
       }

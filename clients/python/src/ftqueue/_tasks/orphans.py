@@ -7,7 +7,7 @@ import contextlib
 import dataclasses
 import logging
 from collections.abc import Collection, Iterable
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from .._plain import find, items, pb, queues
@@ -20,6 +20,8 @@ from .register import Note, Register, new_note
 
 log = logging.getLogger("ftqueue")
 _WAITING = ("STATE_READY", "STATE_DELAYED")
+# A worker that has the task leaves a note so long, because a deploy step writes it before the new workers start.
+_FOR_SUCCESSORS = timedelta(days=1)
 _REFUSED = "old jobs of a deleted schedule can stay in queue %r, and hold up their group: %s"
 
 
@@ -54,7 +56,10 @@ class Orphans:
         """Call it only while no worker with other declarations serves the queue. That one could have the task."""
         for note in (it for it in notes if it.fields["queue"] == queue):
             try:
-                if note.fields["task"] not in self._tasks and not (yield from self._settle(note.fields, own)):
+                if note.fields["task"] in self._tasks:
+                    if datetime.now(UTC) - note.time < _FOR_SUCCESSORS:
+                        continue
+                elif not (yield from self._settle(note.fields, own)):
                     continue
             except NotFound:
                 pass
