@@ -56,7 +56,8 @@ to standard output and the summary to standard error. The other end of a pipe ca
 check the exit code (in a shell with `set -o pipefail`), or check the result with `ftqueue inspect`.
 
 With --keep, FILE is how the name begins, and the time in UTC follows: FILE-20270301T030002Z.backup. Once the new backup is \
-checked, the oldest files of that pattern are removed.
+checked, the oldest files of that pattern are removed, unless they have \
+more operations.
 
 With --from, no replica is called. The command reads the directories of stopped replicas, changes nothing in them, and prints \
 what it leaves out. It compares their states, and stops with exit code 3 if they differ. With fewer than a majority, it warns that answered calls can be missing. See docs/operations/crash-loops.md.
