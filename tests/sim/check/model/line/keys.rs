@@ -80,7 +80,7 @@ impl Line {
         };
         let Some(id) = newest else { return };
         let job = self.item(id);
-        let died_as = source.and(job.source_id()).unwrap_or(id);
+        let died_as = job.source_id().filter(|_| source.is_some()).unwrap_or(id);
         job.is_superseded &= done.is_some();
         if job.scope.as_deref() == key.1 && done.is_some_and(|it| died_as < it) {
             job.is_superseded = true;

@@ -587,8 +587,10 @@ impl Line {
                 if self.level >= Level::SIGNALS && item.has_failed() =>
             {
                 let told = item.error.as_deref().filter(|it| *it != "lease ended");
-                let text =
-                    told.map_or("cancelled".into(), |it| format!("cancelled; last error: {it}"));
+                let text = told.map_or_else(
+                    || "cancelled".into(),
+                    |it| format!("cancelled; last error: {it}"),
+                );
                 (item.error, item.ended, item.had_failed) = (Some(text.into()), 0, true);
                 self.seen.push("failed_cancelled");
             }
