@@ -24,21 +24,21 @@ impl Level {
     pub(crate) const RAISE_TAG: u8 = 37;
 
     /// Release 0.1.0: the seven calls on queues of integers.
-    pub const INTEGERS: Self = Self(0);
+    pub const V0_1: Self = Self(0);
     /// Release 0.2.0: work queues.
-    pub const WORK: Self = Self(1);
+    pub const V0_2: Self = Self(1);
     /// Release 0.3.0.
-    pub const WIDE: Self = Self(2);
+    pub const V0_3: Self = Self(2);
     /// Release 0.4.0.
-    pub const RATES: Self = Self(3);
+    pub const V0_4: Self = Self(3);
     /// Release 0.5.0.
-    pub const SNOOZE: Self = Self(4);
+    pub const V0_5: Self = Self(4);
     /// Release 0.6.0.
-    pub const SIGNALS: Self = Self(5);
+    pub const V0_6: Self = Self(5);
     /// That of the previous release: the oldest one that can run beside this program.
-    pub const PREVIOUS: Self = Self::SNOOZE;
+    pub const PREVIOUS: Self = Self::V0_5;
     /// The highest level that this program knows.
-    pub const HIGHEST: Self = Self::SIGNALS;
+    pub const HIGHEST: Self = Self::V0_6;
 
     /// The release that brought it, such as `0.5.0`.
     pub(crate) fn release(self) -> String {
@@ -406,7 +406,7 @@ impl ViewNumber {
     pub(crate) fn gap_of_loss(self, level: Level) -> u64 {
         let follows_clock = self.round >= 3 * Self::FIRST_RESTORED_ROUND;
         // Half of it: a sound disk may know of some later views than the disk of which the loss was accepted.
-        if follows_clock && level >= Level::SIGNALS { NEXT_LOSS_ROUNDS } else { LOST_ROUNDS / 2 }
+        if follows_clock && level >= Level::V0_6 { NEXT_LOSS_ROUNDS } else { LOST_ROUNDS / 2 }
     }
 
     /// No view.

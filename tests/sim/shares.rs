@@ -236,6 +236,6 @@ fn one_prefix_cannot_take_the_state_from_another() {
 
 #[test]
 fn by_the_rules_of_release_0_5_it_can() {
-    let refused = (0..20).filter(|seed| Run::new(*seed, Level::SNOOZE).play().is_err()).count();
+    let refused = (0..20).filter(|seed| Run::new(*seed, Level::V0_5).play().is_err()).count();
     assert!(refused >= 10, "only {refused} of 20 seeds");
 }

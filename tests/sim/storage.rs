@@ -443,11 +443,11 @@ fn a_changed_bit_is_found() {
 #[test]
 fn a_crash_while_the_format_rises_leaves_the_old_one_or_the_new() {
     let before = Operation::new(IntegerOp::Create { label: 1 }, None);
-    assert_eq!(formats_after_crashes(before, Level::WIDE), [(3, 2), (4, 2), (4, 3)]);
-    let before = Operation::new(InternalOp::Raise { level: Level::WIDE }, None);
-    assert_eq!(formats_after_crashes(before, Level::RATES), [(4, 2), (5, 2), (5, 3)]);
-    let before = Operation::new(InternalOp::Raise { level: Level::RATES }, None);
-    assert_eq!(formats_after_crashes(before, Level::SNOOZE), [(5, 2), (6, 2), (6, 3)]);
+    assert_eq!(formats_after_crashes(before, Level::V0_3), [(3, 2), (4, 2), (4, 3)]);
+    let before = Operation::new(InternalOp::Raise { level: Level::V0_3 }, None);
+    assert_eq!(formats_after_crashes(before, Level::V0_4), [(4, 2), (5, 2), (5, 3)]);
+    let before = Operation::new(InternalOp::Raise { level: Level::V0_4 }, None);
+    assert_eq!(formats_after_crashes(before, Level::V0_5), [(5, 2), (6, 2), (6, 3)]);
 }
 
 /// The newest format and the number of records, for each outcome.

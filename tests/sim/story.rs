@@ -350,7 +350,7 @@ fn play(script: &str, planted: Option<PlantedBug>) -> String {
     }
     let last = events.iter().map(|(at, _)| *at).fold(story.until, u64::max);
     let (machines, changes_from) = (replicas + spare, (spare > 0).then_some(replicas));
-    let raises = spare > 0 || asked.work.iter().any(|(_, _, work, _)| work.level() > Level::WORK);
+    let raises = spare > 0 || asked.work.iter().any(|(_, _, work, _)| work.level() > Level::V0_2);
     let (log_memory, max_message) = (vec![memory; machines], raises.then_some(MAX_TRANSFER));
     let options = Options {
         log_memory,

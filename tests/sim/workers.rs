@@ -261,7 +261,7 @@ impl Workers {
                 return None;
             }
             Next::Push(Some((again, terms)))
-                if (again.level() >= Level::RATES || !terms.is_empty()) && healed.is_some() =>
+                if (again.level() >= Level::V0_4 || !terms.is_empty()) && healed.is_some() =>
             {
                 actor.next = Next::Rest;
                 return None;

@@ -175,7 +175,7 @@ fn make(arguments: &RestoreArguments) -> Result<(Summary, Option<usize>), NotMad
         };
     let owner = Owner { cluster: cluster_name.clone(), replica: ReplicaId(*id) };
     queues.begin_cluster(1 + ClusterId::from_name(cluster_name).0 % 4_096);
-    if *paused && queues.level() < Level::SIGNALS {
+    if *paused && queues.level() < Level::V0_6 {
         let warning = "this backup has an earlier format, but --paused needs that of 0.6.0: no earlier release can use the \
                        directory, and a hold has no effect. To keep the way back, restore without --paused, and keep the \
                        workers stopped";

@@ -93,7 +93,7 @@ impl<W: Write> BackupWriter<W> {
     /// Those of `out`; likewise below.
     pub(crate) fn begin(mut out: W, header: &BackupHeader, level: Level) -> io::Result<Self> {
         let mut magic = *MAGIC;
-        magic[7] = format_for(level.max(Level::WIDE));
+        magic[7] = format_for(level.max(Level::V0_3));
         out.write_all(&magic)?;
         let mut backup = Self { out, check: check(&[&magic]) };
         backup.part(&header.encode())?;

@@ -161,7 +161,7 @@ mod tests {
             delivered: Seq(1),
             last: Seq(1),
             disk: DiskState::Sound,
-            level: crate::model::types::Level::WIDE,
+            level: crate::model::types::Level::V0_3,
             boundaries: vec![Boundary { view, first: Seq(1) }],
             parts: vec![b"one".to_vec(), b"two".to_vec()].into(),
         }

@@ -28,10 +28,10 @@ pub(super) const FORMAT_BEFORE: u8 = 3;
 /// then their replica can be downgraded to the previous release.
 pub(super) fn format_for(level: Level) -> u8 {
     match level {
-        Level::INTEGERS | Level::WORK => FORMAT_BEFORE,
-        Level::WIDE => 4,
-        Level::RATES => 5,
-        Level::SNOOZE => 6,
+        Level::V0_1 | Level::V0_2 => FORMAT_BEFORE,
+        Level::V0_3 => 4,
+        Level::V0_4 => 5,
+        Level::V0_5 => 6,
         _ => FORMAT,
     }
 }

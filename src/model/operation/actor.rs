@@ -80,13 +80,13 @@ mod tests {
     fn an_actor_has_these_bytes_and_what_decodes_has_no_others() {
         let mut destroy = Operation::new(IntegerOp::Destroy { queue: 1 }, None);
         destroy.set_actor(Some(Actor { caller: "al".into(), address: "::1".into(), time: 5 }));
-        assert_eq!((destroy.level(), destroy.known_len()), (Level::SNOOZE, None));
+        assert_eq!((destroy.level(), destroy.known_len()), (Level::V0_5, None));
         let bytes = unhex("4d 05 02616c 033a3a31  02 02");
         assert_eq!(decode_operations(&bytes), Ok(vec![destroy.with_unknown_at(0)]));
         assert!(decode_operations(&unhex("4d 05 00 00  05 02")).is_err(), "a pop has none");
         let bytes = [bytes, unhex("4d 05 00 00  18 0171 0173")].concat();
         let unschedule = decode_operations(&bytes).unwrap().remove(1);
-        assert_eq!(unschedule.level(), Level::SIGNALS);
+        assert_eq!(unschedule.level(), Level::V0_6);
 
         let mut random = Random::new(1);
         for _ in 0..20_000 {

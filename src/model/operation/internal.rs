@@ -48,7 +48,7 @@ pub enum InternalOp {
     },
     /// All replicas know this level, so what it brings can be used from here on. Always the first of its message.
     Raise {
-        /// [`Level::WIDE`] to [`Level::HIGHEST`].
+        /// [`Level::V0_3`] to [`Level::HIGHEST`].
         level: Level,
     },
     /// From here on the queues' limits are derived from this amount of memory, and long bodies get stubs.
@@ -195,10 +195,10 @@ impl InternalOp {
     pub(super) fn level(&self) -> Level {
         match self {
             Self::Raise { level } => *level,
-            Self::Limit { .. } | Self::Due { .. } | Self::Fire { .. } => Level::WIDE,
-            Self::Refill { .. } | Self::InUse { .. } => Level::RATES,
-            Self::DiskLimit { .. } | Self::Compare(_) | Self::RefillGroup { .. } => Level::SNOOZE,
-            _ => Level::WORK,
+            Self::Limit { .. } | Self::Due { .. } | Self::Fire { .. } => Level::V0_3,
+            Self::Refill { .. } | Self::InUse { .. } => Level::V0_4,
+            Self::DiskLimit { .. } | Self::Compare(_) | Self::RefillGroup { .. } => Level::V0_5,
+            _ => Level::V0_2,
         }
     }
 
@@ -283,7 +283,7 @@ impl InternalOp {
                 check: reader.u64()?,
             },
             RAISE => match Level(reader.u8()?) {
-                level if (Level::WIDE..=Level::HIGHEST).contains(&level) => Self::Raise { level },
+                level if (Level::V0_3..=Level::HIGHEST).contains(&level) => Self::Raise { level },
                 _ => return Err(Malformed("a level of operations is unknown")),
             },
             DISK_LIMIT => Self::DiskLimit { memory: reader.varint()? },

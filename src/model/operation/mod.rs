@@ -450,16 +450,16 @@ impl Operation {
     /// The level that a replica must know to execute it.
     pub fn level(&self) -> Level {
         let level = match &self.command {
-            Command::Integer(_) => Level::INTEGERS,
-            Command::Job(work) if !self.terms().is_empty() => work.level().max(Level::RATES),
+            Command::Integer(_) => Level::V0_1,
+            Command::Job(work) if !self.terms().is_empty() => work.level().max(Level::V0_4),
             Command::Job(work) => work.level(),
             Command::Internal(internal) => internal.level(),
-            Command::Configure(_) | Command::InForce(_) => Level::WIDE,
+            Command::Configure(_) | Command::InForce(_) => Level::V0_3,
         };
         if self.has_caller_of_0_6() || self.terms().has_those_of_0_6() {
-            return level.max(Level::SIGNALS);
+            return level.max(Level::V0_6);
         }
-        if self.actor().is_some() { level.max(Level::SNOOZE) } else { level }
+        if self.actor().is_some() { level.max(Level::V0_5) } else { level }
     }
 
     /// Appends its bytes.

@@ -70,7 +70,7 @@ mod tests {
         let mut push = Operation::new(JobOp::Push { queue: "q".into(), items }, None);
         push.set_sender(Sender::new("al"));
         let bytes = unhex("54 02616c  08 0171 01 03 010062");
-        assert_eq!((push.level(), push.known_len()), (Level::SIGNALS, Some(bytes.len())));
+        assert_eq!((push.level(), push.known_len()), (Level::V0_6, Some(bytes.len())));
         assert_eq!(decode_operations(&bytes), Ok(vec![push]));
         let long = format!("54 41 {} 08 0171 01 03 010062", "61".repeat(LONGEST + 1));
         for wrong in [

@@ -121,7 +121,7 @@ fn comparison(report: &Report) -> proto::Comparison {
 fn upgrade(report: &Report) -> proto::Upgrade {
     let service = &report.service;
     // A new cluster passes through the lowest levels, whatever its release.
-    let active = Some(service.level).filter(|level| *level >= Level::WIDE);
+    let active = Some(service.level).filter(|level| *level >= Level::V0_3);
     proto::Upgrade {
         active_version: active.map(Level::release).unwrap_or_default(),
         target_version: Level::HIGHEST.release(),

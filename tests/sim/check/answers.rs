@@ -243,7 +243,7 @@ fn take_together(one: &mut history::Call, other: history::Call) {
 
 /// Whether a call came before the cluster had a level and a limit. Runs with an upgrade begin at the previous level.
 fn has_early_call(entries: &[Entry]) -> bool {
-    let (mut level, mut has_limit) = (Level::INTEGERS, false);
+    let (mut level, mut has_limit) = (Level::V0_1, false);
     for (_, operation) in operations(entries) {
         match &operation.command {
             Command::Internal(internal) => match **internal {

@@ -9,7 +9,7 @@ const NAMES: [&str; 3] = ["yes", "yes", "no"];
 
 impl Run {
     pub(super) fn has_signals(&self) -> bool {
-        self.unbroken.level() >= Level::SIGNALS
+        self.unbroken.level() >= Level::V0_6
     }
 
     pub(super) fn about_signals(&mut self) -> JobOp {

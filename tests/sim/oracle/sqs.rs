@@ -29,7 +29,7 @@ fn many_annotations() -> impl Iterator<Item = String> {
 
 impl Run {
     pub(super) fn has_sqs(&self) -> bool {
-        self.sqs > 0 && self.unbroken.level() >= Level::RATES
+        self.sqs > 0 && self.unbroken.level() >= Level::V0_4
     }
 
     /// Executes a command, in some runs with terms. An earlier push with a one-time name may be sent again first.

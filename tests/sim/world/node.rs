@@ -279,7 +279,7 @@ pub(super) fn new_replica(
     if options.not_upgraded.contains(&index) {
         config.level = Level::PREVIOUS;
     } else if options.earlier.contains(&index) {
-        config.level = Level::INTEGERS;
+        config.level = Level::V0_1;
     }
     config.raises_level = options.max_message.is_some();
     config.opens_cluster = config.raises_level && options.opens;

@@ -61,7 +61,7 @@ impl World {
                     self.start(index);
                 }
             }
-        } else if !self.list.is_away && self.levels().any(|level| level >= Level::WIDE) {
+        } else if !self.list.is_away && self.levels().any(|level| level >= Level::V0_3) {
             let is_idle = self.list.seen.in_force && self.list.asked.is_empty();
             if self.list.random.per_mille(if is_idle { 500 } else { 80 }) {
                 self.plan();

@@ -16,7 +16,7 @@ impl World {
     /// A producer or worker goes on.
     pub(super) fn work(&mut self, actor: usize) {
         let (whole, time) = (self.healed_at.map(|_| self.whole()), self.time_of_day());
-        let has_level = self.levels().any(|level| level >= Level::RATES);
+        let has_level = self.levels().any(|level| level >= Level::V0_4);
         let Some(workers) = &mut self.workers else {
             return;
         };

@@ -82,10 +82,10 @@ impl Bodies {
 
     /// What the state keeps of a pushed content: itself, or a stub with this number.
     pub(super) fn reduce(content: &Content, number: u64, level: Level) -> Content {
-        if content.len() <= SHORT || level < Level::SNOOZE && content.integer().is_some() {
+        if content.len() <= SHORT || level < Level::V0_5 && content.integer().is_some() {
             return content.clone();
         }
-        let task = Some(content.task()).filter(|name| level >= Level::SNOOZE && !name.is_empty());
+        let task = Some(content.task()).filter(|name| level >= Level::V0_5 && !name.is_empty());
         content.reduced_to(Stub::of(number, content.bytes()), task.map(TaskHash::of))
     }
 

@@ -32,9 +32,9 @@ impl Digest {
         self.add(rest.iter().fold(0, |word, byte| word << 8 | u64::from(*byte)));
     }
 
-    /// Adds bytes that can be many. From [`Level::WIDE`] on they go through XXH3, which is several times as fast.
+    /// Adds bytes that can be many. From [`Level::V0_3`] on they go through XXH3, which is several times as fast.
     pub(super) fn add_long(&mut self, bytes: &[u8], level: Level) {
-        if level >= Level::WIDE {
+        if level >= Level::V0_3 {
             self.add(XxHash3_64::oneshot(bytes))
         } else {
             self.add_bytes(bytes)

@@ -28,8 +28,8 @@ impl Service {
     }
 
     fn reached_level(&self) -> Level {
-        // The first call of `Queues` raises it to `WORK` by itself.
-        self.asked_level.unwrap_or(Level::WORK).max(self.state.level())
+        // The first call of `Queues` raises it to `V0_2` by itself.
+        self.asked_level.unwrap_or(Level::V0_2).max(self.state.level())
     }
 
     /// The replicas that the level waits for, with theirs. A new cluster does not wait for one that is away and has not told its
@@ -62,7 +62,7 @@ impl Service {
             && let Some(memory) = self.of_majority(cluster, now, |report| report.memory)
         {
             self.raise_level(cluster);
-            if self.reached_level() >= Level::WIDE && memory > 0 {
+            if self.reached_level() >= Level::V0_3 && memory > 0 {
                 self.calls.unsent.add_internal(InternalOp::Limit { memory });
             }
             self.has_opened = true;

@@ -56,7 +56,7 @@ pub enum Body {
 /// The most bytes of a message's operations.
 pub(crate) const MAX_MESSAGE: usize = 256 << 10;
 
-/// The same below [`Level::WIDE`].
+/// The same below [`Level::V0_3`].
 const MAX_NARROW_MESSAGE: usize = 65_535;
 
 impl Entry {
@@ -71,11 +71,11 @@ impl Entry {
     /// The level whose format a file needs from this entry on. An operation that raises the level is the first of its
     /// message, and comes before all that need that level.
     pub(crate) fn level_of_files(&self) -> Level {
-        let Body::Message { payload, .. } = &self.body else { return Level::INTEGERS };
+        let Body::Message { payload, .. } = &self.body else { return Level::V0_1 };
         match **payload {
-            [Level::RAISE_TAG, level, ..] => Level(level).max(Level::WIDE),
-            _ if payload.len() > MAX_NARROW_MESSAGE => Level::WIDE,
-            _ => Level::INTEGERS,
+            [Level::RAISE_TAG, level, ..] => Level(level).max(Level::V0_3),
+            _ if payload.len() > MAX_NARROW_MESSAGE => Level::V0_3,
+            _ => Level::V0_1,
         }
     }
 

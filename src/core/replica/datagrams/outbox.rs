@@ -107,8 +107,8 @@ impl Replica {
         }
         let (header, size) = (self.header(), self.datagram_size(receivers.clone()));
         // Only tests have a lower level. Those below 0.5.0 begin in version 7 if their disks are empty.
-        if self.config.level < Level::SNOOZE {
-            self.datagrams.sealer.imitate_version_7(self.service.state().level() < Level::WIDE);
+        if self.config.level < Level::V0_5 {
+            self.datagrams.sealer.imitate_version_7(self.service.state().level() < Level::V0_3);
         }
         for datagram in wire::pack(&mut self.datagrams.sealer, &header, &chunks, size) {
             for to in receivers.clone() {

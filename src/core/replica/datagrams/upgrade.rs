@@ -135,7 +135,7 @@ mod tests {
     #[test]
     fn older_releases_are_named_but_not_a_wiped_replica_of_the_previous_one() {
         assert!(is_named(HEARTBEATS_WITHOUT_LEVEL, None), "0.2.0");
-        assert!(is_named(1, Some(Level::WIDE)), "0.3.0");
+        assert!(is_named(1, Some(Level::V0_3)), "0.3.0");
         assert!(!is_named(2 * HEARTBEATS_WITHOUT_LEVEL, Some(Level::PREVIOUS)));
     }
 
@@ -155,7 +155,7 @@ mod tests {
         assert_eq!(after(1, 8, Level::HIGHEST), [two]);
         assert_eq!(after(2, 8, Level::HIGHEST), []);
         // A datagram's version shows less than CAPACITY has.
-        assert_eq!(after(2, 8, Level::WORK), []);
+        assert_eq!(after(2, 8, Level::V0_2), []);
         assert_eq!(after(1, 9, Level::PREVIOUS), [one]);
         assert_eq!(after(1, 9, Level::HIGHEST), []);
     }

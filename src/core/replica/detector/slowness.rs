@@ -116,8 +116,8 @@ impl Replica {
 
     /// Release 0.5.0 drops a datagram that has such chunks.
     fn all_know_passive_members(&self) -> bool {
-        self.service.state().level() >= Level::SIGNALS
-            || self.replicas().all(|id| self.level_of(id) >= Level::SIGNALS)
+        self.service.state().level() >= Level::V0_6
+            || self.replicas().all(|id| self.level_of(id) >= Level::V0_6)
     }
 
     /// Which of these members should take no turns. A majority must find a member slow, and then all must find it steady

@@ -49,7 +49,7 @@ impl Contents<'_> {
             encode_state(&state, drops_loose, each)
         });
         let of_entries = self.undelivered.iter().map(|entry| entry.level_of_files());
-        let of_list = (!self.configuration.is_first()).then_some(Level::WIDE);
+        let of_list = (!self.configuration.is_first()).then_some(Level::V0_3);
         Replacement {
             promised: self.promised,
             delivered: self.delivered_through,

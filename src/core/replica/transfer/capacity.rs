@@ -67,7 +67,7 @@ impl Replica {
     /// message holds up a turn for long.
     pub(in crate::core::replica) fn message_limit(&self, level: Level) -> usize {
         let (least, most) = (max_payload(self.config.max_datagram), self.config.max_message);
-        if level < Level::WIDE {
+        if level < Level::V0_3 {
             return least;
         }
         let window = self.told_by_members().map(|told| told.window).min();

@@ -70,7 +70,7 @@ pub(crate) trait Options: Default {
 
     /// The level that a call of `Queues` with these options needs.
     fn level(&self) -> Level {
-        self.given().map(|(row, _)| row.level).fold(Level::WORK, Level::max)
+        self.given().map(|(row, _)| row.level).fold(Level::V0_2, Level::max)
     }
 
     /// The options that no replica would decode.
@@ -116,7 +116,7 @@ pub(crate) trait Options: Default {
         reader: &mut Reader<'a>,
         mut each: impl FnMut(&'static Row, Value<'a>) -> Result<(), Malformed>,
     ) -> Result<Level, Malformed> {
-        let mut level = Level::WORK;
+        let mut level = Level::V0_2;
         Self::walk_tagged(reader, |row, reader| {
             let value = Value::decode(row.kind, reader)?;
             if !row.range.contains(&value.size()) {
@@ -125,7 +125,7 @@ pub(crate) trait Options: Default {
             level = level.max(row.level);
             each(row, value)
         })?;
-        if level > Level::WORK { Ok(level) } else { Err(Malformed("options have needless tags")) }
+        if level > Level::V0_2 { Ok(level) } else { Err(Malformed("options have needless tags")) }
     }
 
     /// Goes through tagged options. `each` must read or skip the value.
@@ -158,7 +158,7 @@ pub(crate) trait Options: Default {
     /// As [`Self::walk_tagged`].
     #[inline]
     fn skip_tagged(reader: &mut Reader<'_>) -> Result<Level, Malformed> {
-        let mut level = Level::WORK;
+        let mut level = Level::V0_2;
         Self::walk_tagged(reader, |row, reader| {
             level = level.max(row.level);
             Value::skip(row.kind, reader)
@@ -181,6 +181,6 @@ pub(crate) trait Options: Default {
 
     /// Whether any option is set that the encoding of release 0.2.0 cannot express.
     fn needs_tags(&self) -> bool {
-        self.level() > Level::WORK
+        self.level() > Level::V0_2
     }
 }

@@ -54,7 +54,7 @@ fn the_api_and_the_decoder_agree_on_the_range_of_each_row() {
 #[test]
 fn only_three_settings_are_of_the_level_that_has_no_tags() {
     let rows = SettingChanges::ROWS.iter().chain(ItemOptions::ROWS);
-    let old: Vec<_> = rows.filter(|row| row.level <= Level::WORK).map(|row| row.field).collect();
+    let old: Vec<_> = rows.filter(|row| row.level <= Level::V0_2).map(|row| row.field).collect();
     assert_eq!(old, ["paused", "lease_duration", "max_attempts"]);
 }
 

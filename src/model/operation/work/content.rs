@@ -291,8 +291,8 @@ impl Content {
 
     /// The level that its push needs.
     pub(crate) fn level(&self) -> Level {
-        let of_options = self.read_options(ItemOptions::skip_tagged).unwrap_or(Level::WORK);
-        if self.has_long_headers() { of_options.max(Level::RATES) } else { of_options }
+        let of_options = self.read_options(ItemOptions::skip_tagged).unwrap_or(Level::V0_2);
+        if self.has_long_headers() { of_options.max(Level::V0_4) } else { of_options }
     }
 
     /// Whether its headers have more than [`MAX_HEADER_BYTES`].
@@ -324,7 +324,7 @@ impl Content {
 
     /// The same without the options that release 0.5.0 does not know. None if it has neither.
     pub(crate) fn without_options_of_0_6(&self) -> Option<Self> {
-        self.read_options(ItemOptions::skip_tagged).filter(|level| *level >= Level::SIGNALS)?;
+        self.read_options(ItemOptions::skip_tagged).filter(|level| *level >= Level::V0_6)?;
         let (push_time, headers, body) = self.parts();
         let options = ItemOptions { key_scope: None, max_age: None, ..self.options() };
         Some(Self::with_options(push_time, &options, headers, body))
@@ -518,8 +518,8 @@ mod tests {
         let long = "v".repeat(MAX_HEADER_BYTES - 1);
         assert!(read(&[("a", &long)], MAX_BODY).is_ok_and(|content| content.len() <= MAX_CONTENT));
         assert!(read(&[("ab", &long)], MAX_BODY).is_err());
-        assert_eq!(read(&[("a", &long)], 9).unwrap().level(), Level::WORK);
-        assert_eq!(read(&[("ab", &long)], 0).unwrap().level(), Level::RATES);
+        assert_eq!(read(&[("a", &long)], 9).unwrap().level(), Level::V0_2);
+        assert_eq!(read(&[("ab", &long)], 0).unwrap().level(), Level::V0_4);
         let longest = "v".repeat(MAX_PAYLOAD - 1);
         assert!(read(&[("a", &longest)], 0).is_ok_and(|content| content.len() <= MAX_CONTENT));
         assert!(read(&[("a", &longest)], 1).is_err());

@@ -215,7 +215,7 @@ pub enum JobOp {
         /// To which items.
         selection: Selection,
     },
-    /// Move ready items to another queue, as new items: all that can move, or none. From [`Level::SNOOZE`] on, delayed ones
+    /// Move ready items to another queue, as new items: all that can move, or none. From [`Level::V0_5`] on, delayed ones
     /// move too, and groups keep their order.
     Move {
         /// The name of the queue that has them.
@@ -392,12 +392,12 @@ impl JobOp {
     pub fn level(&self) -> Level {
         let of_items = self.items().map(Content::level);
         match self {
-            Self::Push { .. } => of_items.fold(Level::WORK, Level::max),
-            Self::Commit { .. } => of_items.fold(Level::WIDE, Level::max),
-            Self::SetSchedule { schedule, .. } if schedule.is_interval() => Level::SIGNALS,
-            Self::SetSchedule { schedule, .. } => schedule.item.level().max(Level::WIDE),
-            Self::Save(save) if save.finished_step || save.uses_signals() => Level::SIGNALS,
-            Self::Set { texts, .. } if texts.has_those_of_0_6() => Level::SIGNALS,
+            Self::Push { .. } => of_items.fold(Level::V0_2, Level::max),
+            Self::Commit { .. } => of_items.fold(Level::V0_3, Level::max),
+            Self::SetSchedule { schedule, .. } if schedule.is_interval() => Level::V0_6,
+            Self::SetSchedule { schedule, .. } => schedule.item.level().max(Level::V0_3),
+            Self::Save(save) if save.finished_step || save.uses_signals() => Level::V0_6,
+            Self::Set { texts, .. } if texts.has_those_of_0_6() => Level::V0_6,
             Self::Signal { .. }
             | Self::GetItem { by: By::ScopedKey { .. }, .. }
             | Self::GetKey { scope: Some(_), .. }
@@ -406,15 +406,15 @@ impl JobOp {
             | Self::AddTracebacks { .. }
             | Self::Move { is_trusted: false, .. }
             | Self::Change { action: ItemAction::CancelQuietly | ItemAction::Restart, .. } => {
-                Level::SIGNALS
+                Level::V0_6
             }
             Self::Finish { .. } | Self::Save(_) | Self::ListResults { .. } => {
-                of_items.fold(Level::SNOOZE, Level::max)
+                of_items.fold(Level::V0_5, Level::max)
             }
-            Self::Publish { .. } => of_items.fold(Level::RATES, Level::max),
+            Self::Publish { .. } => of_items.fold(Level::V0_4, Level::max),
             Self::Release { as_what, .. } => as_what.level(),
             Self::ById { report: Report::Release(as_what, _), .. } => {
-                as_what.level().max(Level::RATES)
+                as_what.level().max(Level::V0_4)
             }
             Self::Change { .. }
             | Self::GetKey { .. }
@@ -425,17 +425,17 @@ impl JobOp {
             | Self::Move { .. }
             | Self::Subscribe { .. }
             | Self::Unsubscribe { .. }
-            | Self::ListSubscriptions { .. } => Level::RATES,
+            | Self::ListSubscriptions { .. } => Level::V0_4,
             Self::Set { texts, changes, .. } if !texts.is_empty() => {
-                changes.level().max(Level::RATES)
+                changes.level().max(Level::V0_4)
             }
             Self::Set { changes, .. } => changes.level(),
-            Self::Receive { extras, .. } if extras.has_later_ones() => Level::RATES,
-            Self::Receive { extras, .. } if *extras != ReceiveExtras::default() => Level::WIDE,
+            Self::Receive { extras, .. } if extras.has_later_ones() => Level::V0_4,
+            Self::Receive { extras, .. } if *extras != ReceiveExtras::default() => Level::V0_3,
             Self::GetItem { .. }
             | Self::Remove { which: Which::Key(_), .. }
             | Self::DeleteSchedule { .. }
-            | Self::ListSchedules { .. } => Level::WIDE,
+            | Self::ListSchedules { .. } => Level::V0_3,
             Self::Receive { .. }
             | Self::Ack { .. }
             | Self::Renew { .. }
@@ -443,7 +443,7 @@ impl JobOp {
             | Self::ListQueues { .. }
             | Self::ListItems { .. }
             | Self::Remove { .. }
-            | Self::Retry { .. } => Level::WORK,
+            | Self::Retry { .. } => Level::V0_2,
         }
     }
 
@@ -573,12 +573,12 @@ impl Released {
 
     fn level(self) -> Level {
         match self {
-            Self::NotBegun(_) => Level::SIGNALS,
-            Self::Snoozed(_) => Level::SNOOZE,
+            Self::NotBegun(_) => Level::V0_6,
+            Self::Snoozed(_) => Level::V0_5,
             Self::Failed(Some(delay)) | Self::Untried(delay) if delay > limits::MAX_DELAY => {
-                Level::SNOOZE
+                Level::V0_5
             }
-            Self::Failed(_) | Self::Untried(_) | Self::Dead => Level::WORK,
+            Self::Failed(_) | Self::Untried(_) | Self::Dead => Level::V0_2,
         }
     }
 }

@@ -18,61 +18,61 @@ options! {
     /// Changes to [`Settings`]. A setting that is `None` stays as it is.
     struct SettingChanges {
         /// Whether it hands out nothing.
-        paused: bool = false, 1, WORK, 0..=1, "paused" "is neither true nor false";
+        paused: bool = false, 1, V0_2, 0..=1, "paused" "is neither true nor false";
         /// The lease of a receive that names none, in seconds.
-        lease: u32 = DEFAULT_LEASE, 2, WORK, LEASE, "lease_duration" "is out of its range: 1 s to 12 h";
+        lease: u32 = DEFAULT_LEASE, 2, V0_2, LEASE, "lease_duration" "is out of its range: 1 s to 12 h";
         /// After how many failed attempts an item is dead; 0 for never.
-        max_attempts: u32 = DEFAULT_ATTEMPTS, 3, WORK, 0..=MAX_ATTEMPTS,
+        max_attempts: u32 = DEFAULT_ATTEMPTS, 3, V0_2, 0..=MAX_ATTEMPTS,
             "max_attempts" "is more than 1000000; 0 stands for no limit";
         /// The most items, in all states; 0 for no limit.
-        max_items: u64 = 0, 4, WIDE, 0..=MAX_LIMIT, "policy.max_items" "is 2^48 or more; 0 stands for no limit";
+        max_items: u64 = 0, 4, V0_3, 0..=MAX_LIMIT, "policy.max_items" "is 2^48 or more; 0 stands for no limit";
         /// The most bytes of bodies and headers, in all states; 0 for no limit.
-        max_bytes: u64 = 0, 5, WIDE, 0..=MAX_LIMIT, "policy.max_bytes" "is 256 TiB or more; 0 stands for no limit";
+        max_bytes: u64 = 0, 5, V0_3, 0..=MAX_LIMIT, "policy.max_bytes" "is 256 TiB or more; 0 stands for no limit";
         /// The most items that are leased at once; 0 for no limit.
-        max_leased: u32 = 0, 6, WIDE, 0..=u32::MAX, "policy.max_leased" "is too great";
+        max_leased: u32 = 0, 6, V0_3, 0..=u32::MAX, "policy.max_leased" "is too great";
         /// The most hand-outs in `rate_period`; 0 for no limit. A change that gives no period sets it to an hour.
-        max_per_period: u32 = 0, 7, WIDE, 0..=u32::MAX, "policy.max_per_hour" "is too great";
+        max_per_period: u32 = 0, 7, V0_3, 0..=u32::MAX, "policy.max_per_hour" "is too great";
         /// The most items of one group that are leased at once; 0 for no limit.
-        max_leased_per_group: u32 = 1, 8, WIDE, 0..=u32::MAX, "policy.max_leased_per_group" "is too great";
+        max_leased_per_group: u32 = 1, 8, V0_3, 0..=u32::MAX, "policy.max_leased_per_group" "is too great";
         /// The delay after the first failed attempt, in seconds. It doubles with each further one.
-        retry_delay: u32 = 1, 9, WIDE, 1..=MAX_DELAY, "policy.retry_delay" "is out of its range: 1 s to 12 h";
+        retry_delay: u32 = 1, 9, V0_3, 1..=MAX_DELAY, "policy.retry_delay" "is out of its range: 1 s to 12 h";
         /// Where the doubling stops, in seconds.
-        max_retry_delay: u32 = LONGEST_DEFAULT_DELAY, 10, WIDE, 1..=MAX_DELAY,
+        max_retry_delay: u32 = LONGEST_DEFAULT_DELAY, 10, V0_3, 1..=MAX_DELAY,
             "policy.max_retry_delay" "is out of its range: 1 s to 12 h";
         /// Whether a retry delay grows by up to half.
-        retry_jitter: bool = false, 11, WIDE, 0..=1, "policy.retry_jitter" "is neither true nor false";
+        retry_jitter: bool = false, 11, V0_3, 0..=1, "policy.retry_jitter" "is neither true nor false";
         /// How long a key stays taken after its ack, in seconds. With 0 it is taken only while its item waits.
-        keep_keys: u32 = 0, 12, WIDE, 0..=MAX_KEEP, "policy.keep_keys" "is out of its range: 0 s to 366 days";
+        keep_keys: u32 = 0, 12, V0_3, 0..=MAX_KEEP, "policy.keep_keys" "is out of its range: 0 s to 366 days";
         /// How long a dead item stays, in seconds; 0 for ever.
-        keep_dead: u32 = 0, 13, WIDE, 0..=MAX_KEEP, "policy.keep_dead" "is out of its range: 0 s to 366 days";
+        keep_dead: u32 = 0, 13, V0_3, 0..=MAX_KEEP, "policy.keep_dead" "is out of its range: 0 s to 366 days";
         /// The period of `max_per_period`, in seconds.
-        rate_period: u32 = HOUR, 14, RATES, 1..=MAX_KEEP,
+        rate_period: u32 = HOUR, 14, V0_4, 1..=MAX_KEEP,
             "policy.rate.period" "must be whole seconds, from 1 s to 366 days";
         /// How long after its push an item is removed, in seconds; 0 for never.
-        max_age: u32 = 0, 15, RATES, 0..=MAX_KEEP, "policy.max_age" "is out of its range: 0 s to 366 days";
+        max_age: u32 = 0, 15, V0_4, 0..=MAX_KEEP, "policy.max_age" "is out of its range: 0 s to 366 days";
         /// After how many seconds without a receive the queue is deleted; 0 for never.
-        max_idle: u32 = 0, 16, RATES, 0..=MAX_KEEP, "policy.max_idle" "is out of its range: 0 s to 366 days";
+        max_idle: u32 = 0, 16, V0_4, 0..=MAX_KEEP, "policy.max_idle" "is out of its range: 0 s to 366 days";
         /// How long a key is taken after its push, in seconds. Unless it is 0, nothing else takes a key.
-        key_window: u32 = 0, 17, RATES, 0..=MAX_KEEP, "policy.key_window" "is out of its range: 0 s to 366 days";
+        key_window: u32 = 0, 17, V0_4, 0..=MAX_KEEP, "policy.key_window" "is out of its range: 0 s to 366 days";
         /// The most hand-outs of one group in `group_period`; 0 for no limit.
-        max_per_group: u32 = 0, 18, SNOOZE, 0..=u32::MAX, "policy.rate_per_group.count" "is too great";
+        max_per_group: u32 = 0, 18, V0_5, 0..=u32::MAX, "policy.rate_per_group.count" "is too great";
         /// The period of `max_per_group`, in seconds.
-        group_period: u32 = HOUR, 19, SNOOZE, 1..=MAX_KEEP,
+        group_period: u32 = HOUR, 19, V0_5, 1..=MAX_KEEP,
             "policy.rate_per_group.period" "must be whole seconds, from 1 s to 366 days";
         /// Whether a job that wakes is exempt from `max_per_group`.
-        exempt_wakes: bool = false, 20, SIGNALS, 0..=1, "policy.exempt_wakes" "is neither true nor false";
+        exempt_wakes: bool = false, 20, V0_6, 0..=1, "policy.exempt_wakes" "is neither true nor false";
         /// Whether children need a caller that can read the queue. Only the access check reads it.
-        private_results: bool = false, 21, SIGNALS, 0..=1, "policy.private_results" "is neither true nor false";
+        private_results: bool = false, 21, V0_6, 0..=1, "policy.private_results" "is neither true nor false";
         /// Whether the caller that named the dead queue could have saved checkpoints there.
-        trusts_dead_queue: bool = true, 22, SIGNALS, 0..=1, "policy.dead_queue" "is neither true nor false";
+        trusts_dead_queue: bool = true, 22, V0_6, 0..=1, "policy.dead_queue" "is neither true nor false";
         /// Whether the job history keeps the start of each finished job's body. Only the recorder reads it.
-        keep_arguments: bool = false, 23, SIGNALS, 0..=1, "policy.keep_arguments" "is neither true nor false";
+        keep_arguments: bool = false, 23, V0_6, 0..=1, "policy.keep_arguments" "is neither true nor false";
         /// How many of `max_per_period` can follow each other at once; 0 to spread them evenly.
-        burst: u32 = 0, 24, SIGNALS, 0..=u32::MAX, "policy.rate.burst" "is too great";
+        burst: u32 = 0, 24, V0_6, 0..=u32::MAX, "policy.rate.burst" "is too great";
         /// The same for `max_per_group`.
-        group_burst: u32 = 0, 25, SIGNALS, 0..=u32::MAX, "policy.rate_per_group.burst" "is too great";
+        group_burst: u32 = 0, 25, V0_6, 0..=u32::MAX, "policy.rate_per_group.burst" "is too great";
         /// Whether a caller has set `max_attempts` to its default, so that it caps the attempts of tasks. Unless a change gives it, it follows from `max_attempts`.
-        caps_attempts: bool = false, 26, SIGNALS, 0..=1, "max_attempts" "is neither true nor false";
+        caps_attempts: bool = false, 26, V0_6, 0..=1, "max_attempts" "is neither true nor false";
     }
 }
 
@@ -82,25 +82,25 @@ options! {
     /// `delay` and `ttl` stay as the caller gave them, and count from the item's push time. So a retry has the same hash.
     struct ItemOptions {
         /// Groups take turns, and each has a limit on its leases.
-        group: Arc<str>, 1, WIDE, 1..=MAX_NAME, "group" "is longer than 100 bytes";
+        group: Arc<str>, 1, V0_3, 1..=MAX_NAME, "group" "is longer than 100 bytes";
         /// How long after its push it is due, in milliseconds.
-        delay: u64, 2, WIDE, 1..=MAX_AHEAD, "delay" "is out of its range: 0 s to 366 days";
+        delay: u64, 2, V0_3, 1..=MAX_AHEAD, "delay" "is out of its range: 0 s to 366 days";
         /// When it is due, in milliseconds since 1970. It wins over `delay`.
-        due_time: u64, 3, WIDE, 0..=LATEST, "due_time" "is before 1970, or more than 366 days ahead";
+        due_time: u64, 3, V0_3, 0..=LATEST, "due_time" "is before 1970, or more than 366 days ahead";
         /// Higher ones are handed out first. The default is 0.
-        priority: i32, 4, WIDE, -9..=9, "priority" "is out of its range: -9 to 9";
+        priority: i32, 4, V0_3, -9..=9, "priority" "is out of its range: -9 to 9";
         /// It is skipped while this key is taken.
-        key: Arc<str>, 5, WIDE, 1..=MAX_NAME, "key" "is longer than 100 bytes";
+        key: Arc<str>, 5, V0_3, 1..=MAX_NAME, "key" "is longer than 100 bytes";
         /// How long after its due time, or else its push, it expires, in milliseconds.
-        ttl: u64, 6, WIDE, 1..=MAX_AHEAD, "ttl" "is out of its range: 1 ms to 366 days";
+        ttl: u64, 6, V0_3, 1..=MAX_AHEAD, "ttl" "is out of its range: 1 ms to 366 days";
         /// Whether it replaces a waiting item that has its key and this option too. It is true or absent.
-        replace: bool, 7, RATES, 1..=1, "replace" "is not true";
+        replace: bool, 7, V0_4, 1..=1, "replace" "is not true";
         /// The topic to which it was published.
-        topic: Arc<str>, 8, RATES, 1..=MAX_NAME, "topic" "is longer than 100 bytes";
+        topic: Arc<str>, 8, V0_4, 1..=MAX_NAME, "topic" "is longer than 100 bytes";
         /// It shares its key only with items of this scope, or of none.
-        key_scope: Arc<str>, 9, SIGNALS, 1..=MAX_NAME, "key_scope" "is longer than 100 bytes";
+        key_scope: Arc<str>, 9, V0_6, 1..=MAX_NAME, "key_scope" "is longer than 100 bytes";
         /// How long after its push it is removed, in milliseconds.
-        max_age: u64, 10, SIGNALS, 1_000..=MAX_AHEAD, "max_age" "is out of its range: 1 s to 366 days";
+        max_age: u64, 10, V0_6, 1_000..=MAX_AHEAD, "max_age" "is out of its range: 1 s to 366 days";
     }
 }
 
@@ -129,7 +129,7 @@ impl Settings {
 impl SettingChanges {
     /// The same with what they imply: a rate's count resets the other parts of that rate.
     pub(crate) fn completed(&self, level: Level) -> Self {
-        let caps_attempts = self.max_attempts.filter(|_| level >= Level::SIGNALS);
+        let caps_attempts = self.max_attempts.filter(|_| level >= Level::V0_6);
         Self {
             rate_period: self.rate_period.or_else(|| self.max_per_period.and(Some(HOUR))),
             burst: self.burst.or_else(|| self.max_per_period.and(Some(0))),

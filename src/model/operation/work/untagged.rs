@@ -8,7 +8,7 @@ use crate::model::operation::options::{Field, Options, Row, Value};
 use crate::model::types::Level;
 
 fn rows() -> impl Iterator<Item = &'static Row> {
-    SettingChanges::ROWS.iter().filter(|row| row.level == Level::WORK)
+    SettingChanges::ROWS.iter().filter(|row| row.level == Level::V0_2)
 }
 
 impl SettingChanges {

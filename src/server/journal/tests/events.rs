@@ -104,7 +104,7 @@ fn a_push_names_its_sender_also_in_pieces_and_the_state_does_not() {
 
     let mut bytes = Vec::new();
     by("e", plain.clone()).encode(&mut bytes);
-    let (length, check) = (bytes.len() as u64, check_of(&bytes, Level::WIDE));
+    let (length, check) = (bytes.len() as u64, check_of(&bytes, Level::V0_3));
     let piece =
         |part: &[u8]| internal(InternalOp::Piece { upload: 1, bytes: part.to_vec().into() });
     let mut entry = Vec::from_iter(bytes.chunks(2).map(piece));
@@ -174,7 +174,7 @@ fn positions_are_the_same_however_the_drains_are_cut() {
 #[test]
 fn recording_changes_nothing_of_the_state_or_the_answers() {
     let (mut rig, mut silent) = (Rig::new(KEEP), Queues::new(Limits::DEFAULT));
-    silent.deliver(ORIGIN, &internal(InternalOp::Raise { level: Level::RATES }));
+    silent.deliver(ORIGIN, &internal(InternalOp::Raise { level: Level::V0_4 }));
     rig.queues.begin_entry(1);
     for operation in random_log(2, 300).iter().flatten() {
         assert_eq!(rig.queues.deliver(ORIGIN, operation), silent.deliver(ORIGIN, operation));

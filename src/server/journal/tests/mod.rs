@@ -75,7 +75,7 @@ impl Rig {
     /// The log can be executed again from its beginning.
     fn forget_state(&mut self) {
         (self.queues, self.entry) = (Queues::new(Limits::DEFAULT), 0);
-        self.queues.deliver(ORIGIN, &internal(InternalOp::Raise { level: Level::RATES }));
+        self.queues.deliver(ORIGIN, &internal(InternalOp::Raise { level: Level::V0_4 }));
         self.given.clear();
         self.drain();
     }
@@ -117,7 +117,7 @@ impl Rig {
 
     /// A job of the queue `flows` waits for a child, which is then cancelled.
     fn run_a_flow(&mut self) {
-        self.one(internal(InternalOp::Raise { level: Level::SNOOZE }));
+        self.one(internal(InternalOp::Raise { level: Level::V0_5 }));
         self.one(push("flows", &ItemOptions::default()));
         self.one(receive("flows", 1));
         let lease = self.given.last().unwrap().1.lease;

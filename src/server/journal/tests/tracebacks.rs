@@ -11,7 +11,7 @@ const SIZE: u64 = 4 << 20;
 
 fn rig(size: Option<u64>) -> Rig {
     let mut rig = Rig::new(Retention { time: HOUR, size });
-    rig.one(internal(InternalOp::Raise { level: Level::SIGNALS }));
+    rig.one(internal(InternalOp::Raise { level: Level::V0_6 }));
     rig.journal.flush(START);
     rig
 }
@@ -83,7 +83,7 @@ fn a_text_is_stored_once_and_outlasts_a_restart_that_executes_the_log_again() {
     rig.reopen();
     assert_eq!(rig.tracebacks("mail"), [text, "", text, text, ""]);
     rig.forget_state();
-    rig.one(internal(InternalOp::Raise { level: Level::SIGNALS }));
+    rig.one(internal(InternalOp::Raise { level: Level::V0_6 }));
     run(&mut rig);
     assert_eq!(rig.traceback_bytes(), bytes);
 

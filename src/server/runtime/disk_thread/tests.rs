@@ -374,7 +374,7 @@ async fn a_replacement_stands_for_what_waited_before_it() {
     let (promised, delivered) = (ViewNumber::NONE, Seq(9));
     let (boundaries, parts) = (Vec::new(), Vec::new().into());
     disk.replace(Arc::new(Replacement {
-        level: types::Level::WORK,
+        level: types::Level::V0_2,
         promised,
         delivered,
         last: delivered,

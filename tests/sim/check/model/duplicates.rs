@@ -25,7 +25,7 @@ impl Model {
         };
         let jobs = BTreeSet::from_iter(ids.iter().filter_map(|id| Some((id_at_death(*id)?, *id))));
         let (line, mut chosen, mut skipped) = (&self.queues[&to], Vec::new(), Vec::new());
-        for (died_as, id) in jobs.into_iter().rev().filter(|_| self.level >= Level::SIGNALS) {
+        for (died_as, id) in jobs.into_iter().rev().filter(|_| self.level >= Level::V0_6) {
             let job = &self.queues[&from].items[&id];
             let options = job.options();
             let once = key_of(&options).filter(|_| line.keeps_keys() && options.replace.is_none());

@@ -32,7 +32,7 @@ impl Model {
             || !batches.is_empty()
             || save.read_signal > 0
             || save.wait_for.is_some();
-        if self.level >= Level::SIGNALS && (writes || job.flow.saved.is_none()) {
+        if self.level >= Level::V0_6 && (writes || job.flow.saved.is_none()) {
             self.job(link).unwrap().settle_in(link.queue);
         }
         if !batches.is_empty() {
@@ -158,7 +158,7 @@ impl Model {
     /// Jobs that were just pushed become children. A skipped one has the id 0.
     fn adopt(&mut self, link: Link, queue: &str, ids: &[u64]) {
         for id in ids {
-            let (is_prepaid, line) = (self.level >= Level::SIGNALS, self.line(queue).unwrap());
+            let (is_prepaid, line) = (self.level >= Level::V0_6, self.line(queue).unwrap());
             if let Some(child) = line.items.get_mut(id) {
                 (child.flow.parent, child.flow.is_prepaid) = (Some(link), is_prepaid);
                 line.go_ahead(*id);

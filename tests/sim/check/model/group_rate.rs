@@ -29,7 +29,7 @@ impl GroupRates {
             settings.burst = burst_of(&settings);
         }
         if settings != self.settings {
-            self.rates.retain(|_, _| level >= Level::SIGNALS);
+            self.rates.retain(|_, _| level >= Level::V0_6);
             self.rates.values_mut().for_each(|rate| rate.set(&self.settings, &settings, clock));
             (self.settings, self.era) = (settings, self.era + 1);
         }
@@ -53,7 +53,7 @@ impl GroupRates {
         if let Some(name) = group {
             self.rates.entry(name).or_default().serve(
                 &self.settings,
-                (clock, level.max(Level::RATES)),
+                (clock, level.max(Level::V0_4)),
                 lease,
             );
         }

@@ -120,7 +120,7 @@ impl Model {
                 self.make(queue);
                 let line = self.line(queue)?;
                 let before = line.subscriptions.insert(pattern.clone(), *lossy);
-                let is_fifo = line.level >= Level::SNOOZE && queue.ends_with(".fifo");
+                let is_fifo = line.level >= Level::V0_5 && queue.ends_with(".fifo");
                 if is_fifo && is_new {
                     line.set(Settings { key_window: 300, ..line.settings }, clock);
                     line.layers.plain.0 = line.settings;
@@ -282,7 +282,7 @@ impl Model {
             }
             InternalOp::Sweep { at } if *at == self.clock => self.sweep(),
             InternalOp::GiveBack { leases } => {
-                let as_what = if self.level < Level::SIGNALS {
+                let as_what = if self.level < Level::V0_6 {
                     Released::Untried(0)
                 } else {
                     Released::NotBegun(0)
@@ -429,7 +429,7 @@ impl Model {
             }
             let is_shared = line.is_some_and(|(_, it)| it.is_taken((key.0, None), false));
             let is_taken = line.is_some_and(|(_, it)| it.is_taken(key, new.replace.is_some()));
-            let is_old = self.level < Level::SNOOZE;
+            let is_old = self.level < Level::V0_5;
             stored.retain(|it| !(is_rival(it) && (is_old || it.1.options().topic == new.topic)));
             let own =
                 |(id, _)| Some((id, *self.queues[&id].versions(&new, Some(false), None).first()?));
@@ -465,11 +465,11 @@ impl Model {
             self.make(name);
         }
         for (batch, item, _) in &stored {
-            let runs = self.level >= Level::SNOOZE
+            let runs = self.level >= Level::V0_5
                 && self.line(batches[*batch].0)?.outdate(&item.options(), None);
             self.hit("outdated", runs);
             let (name, line) = (batches[*batch].0, self.line(batches[*batch].0)?);
-            let dead_queue = line.texts.dead_queue.clone().filter(|_| line.level >= Level::SIGNALS);
+            let dead_queue = line.texts.dead_queue.clone().filter(|_| line.level >= Level::V0_6);
             if let Some(line) = dead_queue.and_then(|it| self.line(&it).ok()) {
                 line.outdate(&item.options(), Some(name));
             }

@@ -137,7 +137,7 @@ impl Model {
         let bytes = items.iter().map(|(_, item)| item.load()).sum();
         self.at(to).admit([items.len() as u64, bytes], [0, 0], (0, None))?;
         for (id, mut item) in items {
-            if self.level >= Level::SIGNALS {
+            if self.level >= Level::V0_6 {
                 let source =
                     self.queues[&from].items[&id].source().and_then(|name| self.find(name));
                 item.vouch(source.unwrap_or(from), to, is_trusted)

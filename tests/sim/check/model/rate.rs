@@ -59,7 +59,7 @@ impl Rate {
         let last = self.held.iter().copied().find(|it| it.0 && burst_of(old) == 0);
         self.set(old, new, now.0);
         let rest = new.max_per_period % new.rate_period;
-        if now.1 >= Level::SIGNALS && rest > 0 && burst_of(new) == 0 {
+        if now.1 >= Level::V0_6 && rest > 0 && burst_of(new) == 0 {
             let next = (true, now.0 + 1 + u64::from(new.rate_period.div_ceil(rest)));
             if last == Some(next) && !self.held.contains(&next) {
                 self.held.push(next);
@@ -93,10 +93,10 @@ impl Rate {
     }
 
     pub(super) fn serve(&mut self, settings: &Settings, (clock, level): (u64, Level), lease: u64) {
-        if settings.max_per_period > 0 && (level < Level::RATES || self.debt > 0) {
+        if settings.max_per_period > 0 && (level < Level::V0_4 || self.debt > 0) {
             self.debt += 3_600;
         }
-        if let Some((kind, seconds)) = self.free_slot(settings).filter(|_| level >= Level::RATES) {
+        if let Some((kind, seconds)) = self.free_slot(settings).filter(|_| level >= Level::V0_4) {
             let mut until = clock + u64::from(seconds) + 1;
             if burst_of(settings) > 0 {
                 let ticks =
@@ -115,7 +115,7 @@ impl Rate {
                 let returned =
                     self.held.iter().position(|it| it.0).map(|at| self.held.remove(at).1);
                 until = until.max(returned.filter(|_| seconds <= 60).map_or(0, |tick| tick + 1));
-                self.holder = (level >= Level::SIGNALS).then_some((lease, false));
+                self.holder = (level >= Level::V0_6).then_some((lease, false));
             }
             self.held.push((kind, until));
         }

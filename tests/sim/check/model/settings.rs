@@ -53,7 +53,7 @@ impl Layers {
         if changes.max_per_group.is_some() {
             settings.group_burst = 0;
         }
-        if let Some(most) = changes.max_attempts.filter(|_| level >= Level::SIGNALS) {
+        if let Some(most) = changes.max_attempts.filter(|_| level >= Level::V0_6) {
             settings.caps_attempts = most == 20;
         }
         let dead_queue = texts.dead_queue.clone().or(dead_queue).filter(|it| !it.is_empty());

@@ -59,7 +59,7 @@ pub(in crate::core::jobs::queue) enum Leeway {
 
 impl Leeway {
     pub(in crate::core::jobs::queue) fn of(has_lease: bool, exceeds: bool, level: Level) -> Self {
-        match has_lease && level >= Level::SIGNALS {
+        match has_lease && level >= Level::V0_6 {
             false => Self::None,
             true if exceeds => Self::Beyond,
             true => Self::ForWork,

@@ -42,7 +42,7 @@ pub(in crate::core::jobs::queue) struct Spawner {
 impl Admission<'_> {
     /// Whether the rules of this file hold. Release 0.5.0 admitted children like pushes, and had only the last stage.
     pub(in crate::core::jobs::queue) fn paces_flows(&self) -> bool {
-        self.level >= Level::SIGNALS && self.has_overdraft()
+        self.level >= Level::V0_6 && self.has_overdraft()
     }
 
     /// Whether flows hold so much memory that parents take turns, or soon will.

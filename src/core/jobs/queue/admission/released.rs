@@ -22,9 +22,9 @@ impl Release {
     /// None if today's rules hold.
     pub(super) fn of(level: Level, memory: Option<u64>) -> Option<Self> {
         match memory {
-            None => Some(Self::V0_2 { counts_tasks: level >= Level::SNOOZE }),
-            Some(_) if level < Level::RATES => Some(Self::V0_3),
-            Some(_) if level < Level::SNOOZE => Some(Self::V0_4),
+            None => Some(Self::V0_2 { counts_tasks: level >= Level::V0_5 }),
+            Some(_) if level < Level::V0_4 => Some(Self::V0_3),
+            Some(_) if level < Level::V0_5 => Some(Self::V0_4),
             Some(_) => None,
         }
     }

@@ -20,7 +20,7 @@ const TURNS_BEYOND: u64 = 4;
 
 impl Admission<'_> {
     fn has_shares(&self) -> bool {
-        self.level >= Level::SIGNALS && self.released.is_none()
+        self.level >= Level::V0_6 && self.released.is_none()
     }
 
     /// What the state takes of its limit and the reserve, in bytes. Leases within their own share take nothing from other prefixes.
@@ -83,7 +83,7 @@ impl Admission<'_> {
     ) -> bool {
         let most = || most_for_all(self.contents.holdings.of(prefix).of(resource) + more, limit);
         total + more <= limit
-            || self.level >= Level::SIGNALS && most().is_some_and(|most| total + more <= most)
+            || self.level >= Level::V0_6 && most().is_some_and(|most| total + more <= most)
     }
 
     fn held(&self, prefix: &str) -> u64 {

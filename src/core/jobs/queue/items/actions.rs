@@ -103,7 +103,7 @@ impl StoredQueue {
             record.error =
                 Error::CancelledAfter(record.error.told_text().unwrap_or_default().into());
         };
-        now.level >= Level::SIGNALS
+        now.level >= Level::V0_6
             && self.record(id).is_some_and(|it| it.is_dead_of_failure())
             && self.with_work(|work, ready| work.change(ready, id, cancel)).is_some()
     }

@@ -34,7 +34,7 @@ pub(in crate::core::jobs::queue) enum Error {
     Outdated(Arc<str>),
 }
 
-/// How many attempts in a row have ended with their leases. Below [`Level::SNOOZE`] it is always one.
+/// How many attempts in a row have ended with their leases. Below [`Level::V0_5`] it is always one.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(in crate::core::jobs::queue) enum Streak {
     /// The one lease that ended was renewed afterwards.
@@ -65,7 +65,7 @@ impl Error {
     /// What it becomes when its item's lease ends.
     pub(in crate::core::jobs::queue) fn after_lease(&self, level: Level) -> Self {
         Self::LeaseEnded(match self {
-            Self::LeaseEnded(Streak::One | Streak::Several) if level >= Level::SNOOZE => {
+            Self::LeaseEnded(Streak::One | Streak::Several) if level >= Level::V0_5 => {
                 Streak::Several
             }
             _ => Streak::One,
@@ -75,7 +75,7 @@ impl Error {
     /// A lease that had ended is renewed. Its attempt goes on, and must not count twice if the lease ends again.
     pub(in crate::core::jobs::queue) fn note_late_renewal(&mut self, level: Level) {
         if let Self::LeaseEnded(streak) = self
-            && level >= Level::SNOOZE
+            && level >= Level::V0_5
         {
             *streak = if *streak == Streak::Several { Streak::One } else { Streak::Zero };
         }
@@ -104,8 +104,8 @@ impl Error {
     /// What it becomes when its item expires. That never takes more room.
     pub(in crate::core::jobs::queue) fn after_expiry(&self, level: Level) -> Self {
         match self {
-            Self::Told(error) if level >= Level::RATES => Self::ExpiredAfter(Arc::clone(error)),
-            Self::LeaseEnded(_) if level >= Level::RATES => Self::ExpiredAfterLease,
+            Self::Told(error) if level >= Level::V0_4 => Self::ExpiredAfter(Arc::clone(error)),
+            Self::LeaseEnded(_) if level >= Level::V0_4 => Self::ExpiredAfterLease,
             _ => Self::Expired,
         }
     }

@@ -67,7 +67,7 @@ impl WorkState {
         let Some(Held { mut slots, .. }) = self.held_by(name).filter(|it| it.era < era) else {
             return;
         };
-        let rate = Rate::of_group(&self.settings).filter(|_| now.level >= Level::SIGNALS);
+        let rate = Rate::of_group(&self.settings).filter(|_| now.level >= Level::V0_6);
         let held = rate.and_then(|rate| {
             slots.change_rate(rate, now.clock);
             Held::of(era, slots, rate)
@@ -77,7 +77,7 @@ impl WorkState {
 
     /// An item of this group is handed out.
     pub(super) fn take_group_slot(&mut self, name: Arc<str>, now: Now, lease: Option<u64>) {
-        if now.level >= Level::SIGNALS && self.has_earlier_era() {
+        if now.level >= Level::V0_6 && self.has_earlier_era() {
             self.carry_over(&name, now);
         }
         let change = self.change_slots(&name, |slots, rate| slots.take(rate, now.clock, lease));

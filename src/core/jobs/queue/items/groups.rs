@@ -202,10 +202,10 @@ impl Groups {
         self.groups.get(name).map_or(0, |group| group.items)
     }
 
-    /// The ids of their ready items, group by group. From [`Level::RATES`] on, that visits no group without any.
+    /// The ids of their ready items, group by group. From [`Level::V0_4`] on, that visits no group without any.
     pub(in crate::core::jobs::queue) fn ids(&self, level: Level) -> impl Iterator<Item = u64> {
-        let by_name = self.groups.iter().take_while(move |_| level < Level::RATES);
-        let by_order = self.order.iter().take_while(move |_| level >= Level::RATES);
+        let by_name = self.groups.iter().take_while(move |_| level < Level::V0_4);
+        let by_order = self.order.iter().take_while(move |_| level >= Level::V0_4);
         let heads = by_name.filter_map(|(_, group)| group.head()).chain(by_order.map(|(_, it)| it));
         heads.flat_map(|(number, first, _)| {
             std::iter::once(first).chain(self.lines.under(&number).map(|(_, id)| id))

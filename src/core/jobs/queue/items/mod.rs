@@ -455,7 +455,7 @@ impl StoredQueue {
             && let Some(record) = work.records.get(id)
             && let Some(key) = record.scoped_key()
         {
-            let replaces = record.replaces() && now.level >= Level::SIGNALS;
+            let replaces = record.replaces() && now.level >= Level::V0_6;
             let kept = Kept { key, tick: now.clock, id: 0, replaces };
             work.indexes.of_options.get_or_insert_default().keys.keep(kept);
         }

@@ -1,4 +1,4 @@
-//! A queue's rate, from [`Level::RATES`] on: each hand-out holds a slot for a time.
+//! A queue's rate, from [`Level::V0_4`] on: each hand-out holds a slot for a time.
 //!
 //! A rate of 2.5 a second has two slots that are held for a second, and one for the fraction, which is held for two seconds.
 //! So any k seconds have at most k times the rate, rounded up, wherever they begin.
@@ -174,7 +174,7 @@ impl Slots {
         let last = self.fraction;
         self.change_rate(new, now.clock);
         let time = new.time_of_fraction().filter(|_| !new.has_burst());
-        if now.level >= Level::SIGNALS
+        if now.level >= Level::V0_6
             && time.is_some_and(|it| end_of_fraction(now.clock, it) == last.until)
         {
             self.fraction = HeldSlots { holder: RETURNED, ..last };

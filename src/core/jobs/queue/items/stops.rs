@@ -118,7 +118,7 @@ impl WorkState {
     pub(super) fn cancel(&mut self, ready: &mut ReadyList, id: u64, now: Now) {
         let waits = self.handled_task(ready, id).is_some();
         // The cancel of a flow reaches the children after their parent.
-        let is_stopping = now.level >= Level::SIGNALS
+        let is_stopping = now.level >= Level::V0_6
             && self.records.get(id).is_some_and(|it| {
                 it.state() == State::Leased
                     || it.still_runs()

@@ -47,7 +47,7 @@ impl WorkState {
         id: u64,
         now: Now,
     ) {
-        let Some(flows) = self.flows.as_ref().filter(|_| now.level >= Level::SIGNALS) else {
+        let Some(flows) = self.flows.as_ref().filter(|_| now.level >= Level::V0_6) else {
             return;
         };
         let (begun, handlers) = (flows.saved.len(), flows.key_handlers.len());

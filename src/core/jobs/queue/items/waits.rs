@@ -22,7 +22,7 @@ impl WorkState {
             record.error = Error::None;
             let saved = record.flow_mut().saved.get_or_insert_default();
             (saved.wait, saved.mailbox) = (after.wait, after.mailbox.clone());
-            saved.has_waited = now.level >= Level::SIGNALS;
+            saved.has_waited = now.level >= Level::V0_6;
         });
         match self.records.get(id).is_some_and(|record| record.has_expired()) {
             true => self.bury_expired(ready, id, now),

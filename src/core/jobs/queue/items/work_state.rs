@@ -274,13 +274,13 @@ impl WorkState {
 
     /// An item is served: it takes its share of the rate, and its turn. A group has taken that with the lease.
     pub(super) fn serve(&mut self, payer: Payer, lease: Option<u64>, now: Now) {
-        let lease = lease.filter(|_| now.level >= Level::SIGNALS);
+        let lease = lease.filter(|_| now.level >= Level::V0_6);
         let counts = !matches!(payer, Payer::Notice);
         // An upgrade forgives no debt: both rules hold until it is paid.
-        if counts && (now.level < Level::RATES || self.debt.owed > 0) {
+        if counts && (now.level < Level::V0_4 || self.debt.owed > 0) {
             self.debt.charge(self.settings.max_per_period, now.clock);
         }
-        if counts && now.level >= Level::RATES {
+        if counts && now.level >= Level::V0_4 {
             self.slots.take(Rate::of_queue(&self.settings), now.clock, lease);
         }
         match payer {
@@ -345,7 +345,7 @@ impl WorkState {
             let fresh = end_of(clock, record.seconds);
             let is_recent =
                 matches!(record.state, ItemState::Leased { until, .. } if until == fresh);
-            if delay > 0 && is_recent && now.level >= Level::SIGNALS {
+            if delay > 0 && is_recent && now.level >= Level::V0_6 {
                 self.slots.give_back_whole(clock, lease);
             }
             self.give_back_slots(group, lease);

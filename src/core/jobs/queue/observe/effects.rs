@@ -58,6 +58,6 @@ fn add_reply(digest: &mut Digest, reply: &JobReply) {
     for Item { id, lease, attempts, content, .. } in reply.handed_out() {
         add(digest, &[*id, *lease, (*attempts).into()]);
         // A long body is still a stub here, wherever it lies.
-        digest.add_long(content.bytes(), Level::WIDE);
+        digest.add_long(content.bytes(), Level::V0_3);
     }
 }

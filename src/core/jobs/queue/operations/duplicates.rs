@@ -83,7 +83,7 @@ impl Queues {
     /// Gives their present ids. Of the jobs that share a key, only the newest comes back.
     fn duplicates(&self, queue: &StoredQueue, mut jobs: Vec<Returning<'_>>) -> BTreeSet<u64> {
         let (mut found, mut chosen) = (BTreeSet::new(), BTreeMap::<_, Vec<Scope>>::new());
-        if self.level < Level::SIGNALS {
+        if self.level < Level::V0_6 {
             return found;
         }
         jobs.sort_by_key(|(id, item, _)| (*id, *item));

@@ -56,7 +56,7 @@ impl Queues {
         let judgement = match judge(asked) {
             // The first try may have come before the level rose, when pushes had another hash.
             reused @ Judgement::Refuse(Rejection::RequestReused) => {
-                Asked::of(&operation.command, Level::WORK).map_or(reused, judge)
+                Asked::of(&operation.command, Level::V0_2).map_or(reused, judge)
             }
             other => other,
         };
@@ -83,7 +83,7 @@ impl Queues {
         match &**work {
             JobOp::Push { queue, items } => {
                 digest.add_bytes(queue.as_bytes());
-                items.iter().for_each(|item| digest.add_long(item.body(), Level::WIDE));
+                items.iter().for_each(|item| digest.add_long(item.body(), Level::V0_3));
             }
             JobOp::Signal { queue, by, signal } => {
                 let id = if let By::Id(id) = by { *id } else { 0 };
@@ -243,7 +243,7 @@ impl Queues {
                 self.limit_answers();
             }
             InternalOp::Limit { memory } => {
-                self.level = self.level.max(Level::WIDE);
+                self.level = self.level.max(Level::V0_3);
                 self.budget.memory = Some(*memory);
                 self.limit_answers();
             }

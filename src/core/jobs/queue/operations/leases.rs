@@ -206,8 +206,8 @@ impl Queues {
             let (now, room) = (state.now(), state.admission().room_for_notes());
             let has_failed = as_what.is_failure();
             // A worker that stops must not end a healthy flow.
-            let can_go = now.level >= Level::SIGNALS
-                && (has_failed || matches!(as_what, Released::Snoozed(_)));
+            let can_go =
+                now.level >= Level::V0_6 && (has_failed || matches!(as_what, Released::Snoozed(_)));
             let awaits_turn =
                 matches!(as_what, Released::Snoozed(1..)) && state.admission().has_many_flows();
             let released = state.change(id, |queue, shared| {
@@ -239,8 +239,7 @@ impl Queues {
 
     /// Items were handed out to callers that are gone.
     pub(super) fn give_back(&mut self, leases: &[u64]) {
-        let as_what =
-            if self.level < Level::SIGNALS { Released::Untried } else { Released::NotBegun };
+        let as_what = if self.level < Level::V0_6 { Released::Untried } else { Released::NotBegun };
         self.release(leases, (as_what(0), None), "");
     }
 }

@@ -68,7 +68,7 @@ impl Queues {
     /// index by group. With `keep_dead`, the item could be removed while it waits, which is worse than a wrong order.
     fn could_overtake(&self, id: QueueId, item: u64) -> bool {
         let Some(queue) = self.queues.get(&id) else { return false };
-        self.level >= Level::SNOOZE
+        self.level >= Level::V0_5
             && queue.settings().max_leased_per_group == 1
             && queue.settings().keep_dead == 0
             && queue.texts().is_some_and(|it| it.dead_queue.is_some())

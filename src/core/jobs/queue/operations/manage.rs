@@ -113,7 +113,7 @@ impl Queues {
         let skipped = self.dead_duplicates(id, if revives { &chosen } else { &[] });
         chosen.retain(|item| !skipped.contains(item));
         let is_outdated =
-            |item: &u64| cancels && self.level >= Level::SIGNALS && queue.is_outdated(*item);
+            |item: &u64| cancels && self.level >= Level::V0_6 && queue.is_outdated(*item);
         let mut outdated: Vec<u64> = chosen.iter().copied().filter(is_outdated).collect();
         self.steps += (ids.len() - chosen.len()) as u64;
         let reply = match action {

@@ -171,7 +171,7 @@ impl Queues {
         let to = to.map(|to| self.find(to).ok_or(Rejection::NameNotFound)).transpose()?;
         let Some(to) = to.filter(|to| *to != id) else { return Ok(changed(0)) };
         let past = || Past { move_time, ..Past::default() };
-        let keeps_order = self.level >= Level::SNOOZE;
+        let keeps_order = self.level >= Level::V0_5;
         let can_move = |state| state == State::Ready || state == State::Delayed && keeps_order;
         let skipped = self.duplicate_letters(queue, to, items);
         let records = items.iter().filter(|item| !skipped.contains(item));
@@ -205,7 +205,7 @@ impl Queues {
                     moving.arriving.hold_behind_handler(died_as, until);
                 }
                 // An item that is useless when late is so in any queue. A dead letter has no expiry left to keep.
-                if self.level >= Level::SNOOZE
+                if self.level >= Level::V0_5
                     && let Some(details) = &mut moving.arriving.details
                 {
                     details.expires = record.details.as_ref().and_then(|it| it.expires);
@@ -240,7 +240,7 @@ impl Queues {
         [from, to]: [QueueId; 2],
         is_trusted: bool,
     ) {
-        let Some(saved) = record.saved().filter(|_| self.level >= Level::SIGNALS) else { return };
+        let Some(saved) = record.saved().filter(|_| self.level >= Level::V0_6) else { return };
         // What release 0.5.0 has saved in a dead letter is from its source.
         let queue = record.source().and_then(|it| self.find(&it.queue)).unwrap_or(from);
         let home = saved.home.unwrap_or(Home { queue, is_trusted: true });

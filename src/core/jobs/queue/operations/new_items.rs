@@ -123,7 +123,7 @@ impl Queues {
     ) -> NewItem<'a> {
         let options = Details::of(pushed).map(|(details, due)| (Box::new(details), due));
         let mut item = NewItem { pushed, options, version: None, verdict: Verdict::Stored };
-        if let Some((key, true)) = item.key().filter(|_| self.level >= Level::SNOOZE) {
+        if let Some((key, true)) = item.key().filter(|_| self.level >= Level::V0_5) {
             item.version = Some(Version { key, topic: pushed.options().topic });
         }
         if queue.zip(item.version.as_ref()).is_some_and(|(id, new)| self.is_stale(id, new, acks)) {
@@ -135,7 +135,7 @@ impl Queues {
             let replaced = replaces.then(|| queue.replaceable(&key)).flatten();
             item.verdict = match (replaced, &item.version) {
                 (None, Some(_))
-                    if self.level >= Level::SIGNALS && queue.is_kept_for_versions(&key) =>
+                    if self.level >= Level::V0_6 && queue.is_kept_for_versions(&key) =>
                 {
                     Verdict::Stored
                 }

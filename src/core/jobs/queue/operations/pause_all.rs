@@ -25,7 +25,7 @@ impl Queues {
         });
         let all: Vec<_> = all.filter(|(name, ..)| !is_internal(name)).collect();
         // Earlier levels have no overrides.
-        self.deliver(NOBODY, &Operation::new(InternalOp::Raise { level: Level::SIGNALS }, None));
+        self.deliver(NOBODY, &Operation::new(InternalOp::Raise { level: Level::V0_6 }, None));
         for (name, was_paused, is_override) in &all {
             let mark = (*was_paused && *is_override).then(Box::default);
             let is_marked = mark.is_some();

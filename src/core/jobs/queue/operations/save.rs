@@ -38,7 +38,7 @@ impl Queues {
         let mut after = before.cloned().unwrap_or_default();
         // Progress and a wait for children forge nothing, so a dead letter can still take its checkpoint home.
         let writes = checkpoint.is_some() || !save.children.is_empty() || save.uses_signals();
-        if self.level >= Level::SIGNALS && (writes || before.is_none()) {
+        if self.level >= Level::V0_6 && (writes || before.is_none()) {
             after.settle_in(job.queue);
         }
         let after = saved_by(save, checkpoint, after);
@@ -98,11 +98,9 @@ impl Queues {
         let now = self.now();
         self.skip_overlapping_firing(job);
         self.change(queue, |queue, shared| {
-            queue.end_attempt(
-                (id, EventKind::Saved, now.level >= Level::SIGNALS),
-                shared,
-                |queue| queue.with_work(|work, ready| work.wait(ready, id, saved, now)).is_some(),
-            );
+            queue.end_attempt((id, EventKind::Saved, now.level >= Level::V0_6), shared, |queue| {
+                queue.with_work(|work, ready| work.wait(ready, id, saved, now)).is_some()
+            });
             // Afterwards, because the event has the attempt.
             queue.with_work(|work, ready| work.change(ready, id, |record| record.attempts = 0));
         });

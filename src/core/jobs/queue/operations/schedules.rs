@@ -96,7 +96,7 @@ impl Queues {
                     return self.schedules.put(id, schedule, latest.min(now + TRY_AGAIN));
                 }
                 Some(Ok(JobReply::Pushed { .. })) => self.note(id, |events| events.fired += 1),
-                _ if self.level >= Level::RATES => {
+                _ if self.level >= Level::V0_4 => {
                     let (count, last_pushed) = (schedule.skips.count + 1, schedule.last_pushed());
                     schedule.skips = Skips { count, last: at, last_pushed };
                 }
@@ -113,7 +113,7 @@ impl Queues {
     /// A deploy or a rollback has changed a schedule's arguments, and no worker takes its earlier job. That job would hold the
     /// key and the group for a day. A flow stays, because the new job would repeat its steps.
     fn cancel_misfits(&mut self, name: &str, key: &Key, new: &Content) {
-        let Some((_, queue)) = self.named_queue(name).ok().filter(|_| self.level >= Level::SIGNALS)
+        let Some((_, queue)) = self.named_queue(name).ok().filter(|_| self.level >= Level::V0_6)
         else {
             return;
         };
@@ -138,16 +138,14 @@ impl Queues {
     /// All firings have one key. If it stayed kept once its job has ended, the schedule would fire only once in that time.
     fn free_for_firing(&mut self, id: QueueId, key: &Key) {
         let queue = self.queues.get(&id).filter(|it| it.settings().key_time() > 0);
-        if self.level >= Level::SIGNALS
-            && queue.is_some_and(|it| it.live_with(key).next().is_none())
-        {
+        if self.level >= Level::V0_6 && queue.is_some_and(|it| it.live_with(key).next().is_none()) {
             self.change(id, |queue, _| queue.with_work(|work, _| work.indexes.free_key(key)));
         }
     }
 
     /// Whether a flow has begun with this key. It frees its group while it waits, so only this keeps a schedule's flows apart.
     fn has_flow_with(&self, id: QueueId, key: &Key) -> bool {
-        let Some(queue) = self.queues.get(&id).filter(|_| self.level >= Level::SIGNALS) else {
+        let Some(queue) = self.queues.get(&id).filter(|_| self.level >= Level::V0_6) else {
             return false;
         };
         let mut holders = queue.live_with(key).take(MOST_HOLDERS);
@@ -157,7 +155,7 @@ impl Queues {
     /// A job begins to wait. If its schedule has fired again before it first saved, that firing must not run beside it.
     pub(super) fn skip_overlapping_firing(&mut self, job: Link) {
         let firing = || {
-            let queue = self.queues.get(&job.queue).filter(|_| self.level >= Level::SIGNALS)?;
+            let queue = self.queues.get(&job.queue).filter(|_| self.level >= Level::V0_6)?;
             let key = queue.record(job.id)?.scoped_key()?;
             let later = queue.live_with(&key).take(MOST_HOLDERS).find(|id| *id > job.id)?;
             let record = queue.record(later).filter(|it| it.lease == 0 && it.flow().is_none())?;

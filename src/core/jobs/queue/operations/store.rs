@@ -288,7 +288,7 @@ impl Queues {
         let id = id.unwrap_or_else(|| self.make(Name::from(new.target.name)));
         self.note(id, |events| events.pushed += load.items);
         let (how, now) = ((self.least_id, self.admission().saves_runs()), self.now());
-        let is_of_0_6 = self.level >= Level::SIGNALS;
+        let is_of_0_6 = self.level >= Level::V0_6;
         let first = self.change(id, |queue, shared| {
             let items = new.items.into_iter().filter(|item| !item.is_skipped());
             let ids = items.zip(kept).map(|(mut item, mut kept)| {
@@ -333,7 +333,7 @@ impl Queues {
 
 /// What so many new items of a queue take more as children.
 fn size_of_links(queue: Option<&StoredQueue>, parent: Link, count: u64, level: Level) -> Size {
-    let prepaid = if level >= Level::SIGNALS { Size::PREPAID } else { Size::default() };
+    let prepaid = if level >= Level::V0_6 { Size::PREPAID } else { Size::default() };
     let is_first = queue.is_none_or(|queue| !queue.has_child_of(parent));
     (0..count).map(|_| Size::of_link(parent) + prepaid).sum::<Size>()
         + Size::of_parents(is_first.into())

@@ -26,7 +26,7 @@ impl Queues {
             self.admission().admit_to(Size::of_subscription(pattern), (id, queue))?;
             // SQS clients take it for a FIFO queue by its name, and publishers never pass their port.
             // The keys of an existing queue keep their meaning.
-            if self.level >= Level::SNOOZE && id.is_none() && queue.ends_with(FIFO) {
+            if self.level >= Level::V0_5 && id.is_none() && queue.ends_with(FIFO) {
                 let window = SettingChanges { key_window: Some(FIFO_WINDOW), ..Default::default() };
                 self.set(queue, &window, &TextChanges::default())?;
             }

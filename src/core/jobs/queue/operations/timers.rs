@@ -4,7 +4,7 @@
 //! times, times to live, waits for signals and `max_age`. Either can end the delay of a release. One operation ends at most [`MAX_TOUCHED`] things.
 //!
 //! The removal of results, kept keys, dead items and idle queues is *cleaning*. One changed setting can make millions of those overdue.
-//! So from [`Level::SNOOZE`] on, cleaning has a budget of its own, and the clock does not wait for it.
+//! So from [`Level::V0_5`] on, cleaning has a budget of its own, and the clock does not wait for it.
 
 use crate::core::jobs::queue::items::deadlines::End;
 use crate::core::jobs::queue::items::item_record::ItemState;
@@ -67,7 +67,7 @@ impl Queues {
         let other = first(&self.due, budget.ends, WorkState::next_end);
         let cleaning = first(&self.cleanings, budget.cleanings, WorkState::next_cleaning);
         let next @ (tick, id, end) = other.into_iter().chain(cleaning).min()?;
-        let (is_cleaning, is_shared) = (cleaning == Some(next), self.level < Level::SNOOZE);
+        let (is_cleaning, is_shared) = (cleaning == Some(next), self.level < Level::V0_5);
         budget.ends -= usize::from(is_shared || !is_cleaning);
         budget.cleanings -= usize::from(is_shared || is_cleaning);
         Some((id, (tick, end)))
@@ -110,7 +110,7 @@ impl Queues {
                     };
                     match next {
                         (_, End::Lease(item)) => queue.end_attempt(
-                            (item, EventKind::Failed, now.level >= Level::SIGNALS),
+                            (item, EventKind::Failed, now.level >= Level::V0_6),
                             shared,
                             end,
                         ),
@@ -188,7 +188,7 @@ impl Queues {
     /// Whether the next tick has to wait for some of that.
     pub(crate) fn holds_clock(&self) -> bool {
         first_until(&self.due, self.clock).is_some()
-            || self.level < Level::SNOOZE && self.is_overdue()
+            || self.level < Level::V0_5 && self.is_overdue()
     }
 
     /// The first due time, expiry or removal of any item, in milliseconds since 1970.

@@ -140,16 +140,14 @@ impl Queues {
         let Some((own, queue)) = own.zip(self.queues.get(&id)) else { return false };
         // A parent is never marked as outdated.
         let has_later = || queue.record(own).is_some_and(|it| queue.has_later_version(own, &it));
-        self.level >= Level::SIGNALS
-            && new.topic.is_none()
-            && (queue.is_outdated(own) || has_later())
+        self.level >= Level::V0_6 && new.topic.is_none() && (queue.is_outdated(own) || has_later())
     }
 
     /// A version is about to be stored. Earlier ones are removed, or marked if they are leased. A look for later versions at the
     /// end of the attempt would not do: those can be done and gone by then.
     pub(super) fn outdate(&mut self, id: QueueId, new: &Version) {
         let Some(queue) = self.queues.get(&id) else { return };
-        let reaches_dead = self.level >= Level::SIGNALS;
+        let reaches_dead = self.level >= Level::V0_6;
         let holds = [Hold::Waits, Hold::Runs].into_iter().chain(reaches_dead.then_some(Hold::Dead));
         self.outdate_in(id, holds.flat_map(|hold| queue.versions_before(new, hold)).collect());
         let letters = self.queues.get(&id).filter(|_| reaches_dead).and_then(|queue| {

@@ -146,7 +146,7 @@ impl Queues {
         }
         writer.count(self.uploads.len());
         writer.bool(self.has_worked);
-        if self.level > Level::WORK {
+        if self.level > Level::V0_2 {
             writer.u8(self.level.0);
         }
         if let Some(memory) = self.budget.memory {
@@ -231,12 +231,10 @@ impl Queues {
             }
             RECORD => self.take_records(reader, |reader| Ok(reader.remaining()))?,
             RECORDS => self.take_records(reader, |reader| reader.count(usize::MAX))?,
-            TASK if self.level >= Level::SNOOZE => self.take_task(reader)?,
-            RESULTS if self.level >= Level::SNOOZE => self.take_results(reader)?,
-            DELETED_CHILDREN if self.level >= Level::SNOOZE => {
-                self.take_deleted_children(reader)?
-            }
-            GROUP_RATE if self.level >= Level::SNOOZE => self.take_group_rate(reader)?,
+            TASK if self.level >= Level::V0_5 => self.take_task(reader)?,
+            RESULTS if self.level >= Level::V0_5 => self.take_results(reader)?,
+            DELETED_CHILDREN if self.level >= Level::V0_5 => self.take_deleted_children(reader)?,
+            GROUP_RATE if self.level >= Level::V0_5 => self.take_group_rate(reader)?,
             QUOTA => self.take_quota(reader)?,
             TEXTS => self.take_texts(reader)?,
             ONE_TIME => self.requests.one_time.take_part(reader, self.sequence)?,
@@ -282,7 +280,7 @@ impl Queues {
         // The dead items of a snapshot did not die now.
         self.take_events();
         let stubs = self.queues.values().flat_map(StoredQueue::stubs);
-        self.bodies.count(stubs, self.level >= Level::RATES)
+        self.bodies.count(stubs, self.level >= Level::V0_4)
     }
 
     fn take_counts(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
@@ -306,10 +304,10 @@ impl Queues {
             uploads = reader.varint()?;
             self.has_worked = reader.bool()?;
         }
-        self.level = if self.has_worked { Level::WORK } else { Level::INTEGERS };
+        self.level = if self.has_worked { Level::V0_2 } else { Level::V0_1 };
         if !reader.is_empty() {
             self.level = Level(reader.u8()?);
-            if !(Level::WIDE..=Level::HIGHEST).contains(&self.level) {
+            if !(Level::V0_3..=Level::HIGHEST).contains(&self.level) {
                 return Err(Malformed("the state's level is unknown"));
             }
         }
@@ -397,7 +395,7 @@ impl Queues {
     ) -> Result<(), Malformed> {
         let (clock, last_lease) = (self.clock, self.last_lease);
         // From this level on, a cancel gives plain jobs a record, even before the memory limit is agreed.
-        let any_can_be_new = self.level >= Level::RATES;
+        let any_can_be_new = self.level >= Level::V0_4;
         self.fill_last(|queue_id, queue, leases| {
             loop {
                 let length = length(reader)?;

@@ -172,7 +172,7 @@ pub(super) fn encode_records<E>(
     part: &mut Vec<u8>,
     each: Each<'_, E>,
 ) -> Result<(), E> {
-    let (are_joined, mut bytes) = (level >= Level::RATES, Vec::new());
+    let (are_joined, mut bytes) = (level >= Level::V0_4, Vec::new());
     part.clear();
     for (id, record) in queue.work().into_iter().flat_map(|work| work.records.iter()) {
         let turn =

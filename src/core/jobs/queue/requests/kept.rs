@@ -49,13 +49,13 @@ impl Asked {
                     {
                         digest.add_bytes(name.as_bytes());
                         digest.add(items.len() as u64);
-                        items.iter().for_each(|it| add_item(&mut digest, it, Level::WIDE));
+                        items.iter().for_each(|it| add_item(&mut digest, it, Level::V0_3));
                     }
                     if let JobOp::Finish { for_parents, .. } = &**work {
                         digest.add(!u64::from(for_parents.siblings));
                         for (place, result) in &for_parents.results {
                             digest.add((*place).into());
-                            digest.add_long(result.bytes(), Level::WIDE);
+                            digest.add_long(result.bytes(), Level::V0_3);
                         }
                     }
                     return Some(Self::Push(digest.finish()));

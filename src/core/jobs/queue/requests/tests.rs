@@ -183,7 +183,7 @@ impl Model {
         };
         let ModelClient { through, answers, .. } = &self.clients[place];
         match answers.iter().find(|answer| answer.number == name.number) {
-            Some(answer) if Some(answer.asked) == Asked::of(&operation.command, Level::WIDE) => {
+            Some(answer) if Some(answer.asked) == Asked::of(&operation.command, Level::V0_3) => {
                 let result = answer.result.map(CachedReply::into_reply);
                 let executed = Executed { sequence: answer.sequence, duplicate: true, result };
                 let client = self.clients.remove(place);
@@ -277,7 +277,7 @@ fn named_requests_are_executed_as_the_model_says() {
                 let result = bare.apply(&unnamed).result;
                 if let Some(name) = name {
                     let RequestName { number, .. } = *name;
-                    let asked = Asked::of(&operation.command, Level::WIDE).unwrap();
+                    let asked = Asked::of(&operation.command, Level::V0_3).unwrap();
                     let result =
                         result.as_ref().map(CachedReply::of).map_err(|rejection| *rejection);
                     let kept = AnswerRecord { number, asked, sequence, result };
@@ -311,7 +311,7 @@ fn a_table_can_be_built_again_from_its_records() {
         let mut next = vec![0; 1 + random.index(8)];
         let apply = |table: &mut Requests, sequence, operation: &Operation| {
             let name = operation.request.as_ref().unwrap();
-            let asked = Asked::of(&operation.command, Level::WIDE).unwrap();
+            let asked = Asked::of(&operation.command, Level::V0_3).unwrap();
             match table.judge(name, asked, operation.unknown_at(), sequence) {
                 Judgement::Execute => {
                     let executed = first(sequence, Ok(Answer::Pushed));
@@ -452,7 +452,7 @@ fn a_push_from_before_the_level_rose_is_known_after_it() {
     let mut queues = Queues::new(Limits::DEFAULT);
     assert!(!queues.apply(&push(b"once")).duplicate);
     let origin = Member { id: ReplicaId(0), incarnation: Incarnation(1) };
-    queues.deliver(origin, &Operation::new(InternalOp::Raise { level: Level::WIDE }, None));
+    queues.deliver(origin, &Operation::new(InternalOp::Raise { level: Level::V0_3 }, None));
     assert!(queues.apply(&push(b"once")).duplicate);
     assert_eq!(queues.apply(&push(b"else")).result, Err(Rejection::RequestReused));
 }

@@ -161,7 +161,7 @@ impl Queues {
             untold: Untold::default(),
             first_id: 1,
             least_id: 1,
-            level: Level::INTEGERS,
+            level: Level::V0_1,
             has_worked: false,
             round: 0,
             uploads: Uploads::default(),
@@ -251,7 +251,7 @@ impl Queues {
     /// replicas that began with different ones would number the same integers differently; hence all renumber here.
     pub(super) fn begin_work(&mut self) {
         self.has_worked = true;
-        self.level = self.level.max(Level::WORK);
+        self.level = self.level.max(Level::V0_2);
         self.first_id = 1;
         self.queues.change_all(StoredQueue::renumber);
         self.begin_numbers();
@@ -304,7 +304,7 @@ impl Queues {
             more.into_iter().for_each(|word| digest.add(word));
             self.uploads.add_to(&mut digest);
         }
-        if self.level > Level::WORK {
+        if self.level > Level::V0_2 {
             digest.add(self.level.0.into());
         }
         if let Some(memory) = self.budget.memory {

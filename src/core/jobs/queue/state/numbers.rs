@@ -127,10 +127,10 @@ mod tests {
     fn a_loss_a_second_after_another_skips_numbers_once_all_replicas_would() {
         let now = 1_800_000_000_000;
         for (level, rounds, skipped) in [
-            (Level::SIGNALS, [now, now + 1000], 1000 * PER_ROUND),
-            (Level::SNOOZE, [now, now + 1000], 0),
-            (Level::SIGNALS, [now, now + 3], 0),
-            (Level::SIGNALS, [2, 1002], 0),
+            (Level::V0_6, [now, now + 1000], 1000 * PER_ROUND),
+            (Level::V0_5, [now, now + 1000], 0),
+            (Level::V0_6, [now, now + 3], 0),
+            (Level::V0_6, [2, 1002], 0),
         ] {
             let mut queues = Queues::new(Limits::DEFAULT);
             queues.level = level;

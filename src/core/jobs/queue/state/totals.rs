@@ -36,7 +36,7 @@ impl Shared<'_> {
         why: EventKind,
     ) -> bool {
         // As after a skip, another job with its key does a replaced child's work.
-        let is_skipped = why == EventKind::Replaced && self.level >= Level::SIGNALS;
+        let is_skipped = why == EventKind::Replaced && self.level >= Level::V0_6;
         self.remove_as(queue, id, why, if is_skipped { Fate::Skipped } else { Fate::Removed })
     }
 

@@ -60,7 +60,7 @@ impl Uploads {
         let bytes = self.0.remove(&(origin.id, origin.incarnation, upload))?;
         // Its origin may not have known yet that the level has risen.
         let fits =
-            [Level::WIDE, Level::WORK].into_iter().any(|level| check_of(&bytes, level) == check);
+            [Level::V0_3, Level::V0_2].into_iter().any(|level| check_of(&bytes, level) == check);
         (bytes.len() as u64 == length && fits).then_some(bytes)
     }
 
@@ -146,7 +146,7 @@ mod tests {
     #[test]
     fn an_operation_is_whole_once_all_its_pieces_are_there() {
         let mut uploads = Uploads::default();
-        let check = check_of(b"operation", Level::WORK);
+        let check = check_of(b"operation", Level::V0_2);
         let other = Member { incarnation: Incarnation(8), ..ORIGIN };
         uploads.add(ORIGIN, 1, b"oper");
         uploads.add(other, 1, b"else");

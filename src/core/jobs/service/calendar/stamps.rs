@@ -68,7 +68,7 @@ impl Service {
     ) {
         let Command::Job(work) = &operation.command else { return };
         if work.released().is_some_and(Released::has_delay) {
-            let time = cluster.time_of_call(now).filter(|_| self.state.level() >= Level::SIGNALS);
+            let time = cluster.time_of_call(now).filter(|_| self.state.level() >= Level::V0_6);
             let surplus = operation.terms().timing.map_or(0, |it| it.surplus);
             operation.set_timing(time.map(|time| Timing { time, surplus }));
         }

@@ -34,7 +34,7 @@ impl Service {
         self.time_release(cluster, now, &mut call.operation);
         self.strip_unknown_caller(cluster, &mut call.operation);
         // Like a caller's name, these neither wait for an upgrade nor raise the level.
-        if self.state.level() < Level::SIGNALS {
+        if self.state.level() < Level::V0_6 {
             call.operation.drop_optional_terms();
         }
         self.strip_unknown_extras(cluster, &mut call);
@@ -49,7 +49,7 @@ impl Service {
     /// A caller's name is only for the record. So no call waits for an upgrade because of it. Nor does it raise the level of an
     /// old cluster: a replica that is away may be in the middle of a downgrade.
     fn strip_unknown_caller(&self, cluster: &impl Cluster, operation: &mut Operation) {
-        if self.state.level() < Level::SIGNALS
+        if self.state.level() < Level::V0_6
             && operation.has_caller_of_0_6()
             && (!self.looks_new() || self.awaits_upgrade(cluster, operation).is_some())
         {

@@ -24,7 +24,7 @@ impl Service {
         if let Some(until) = wait_until {
             self.may_wait(id, &operation, until);
         }
-        if operation.level() > self.state.queues.level().max(Level::WORK) {
+        if operation.level() > self.state.queues.level().max(Level::V0_2) {
             self.raise_level(cluster);
         }
         self.calls.begin(now, id, push_bytes(&operation), deadline);

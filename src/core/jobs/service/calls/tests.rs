@@ -54,7 +54,7 @@ impl Cluster for Alone {
         true
     }
     fn levels(&self) -> impl Iterator<Item = (ReplicaId, Level)> {
-        [(ME.id, self.0), (ReplicaId(1), Level::INTEGERS)].into_iter()
+        [(ME.id, self.0), (ReplicaId(1), Level::V0_1)].into_iter()
     }
     fn has_told_level(&self, id: ReplicaId) -> bool {
         id == ME.id
@@ -110,7 +110,7 @@ fn push() -> Operation {
 fn internal(service: &mut Service) -> Vec<InternalOp> {
     let mut payload = Vec::new();
     if service.calls.unsent.least_message().is_some() {
-        payload = service.calls.pack(START, LocalSeq(1), usize::MAX, Level::WIDE, false);
+        payload = service.calls.pack(START, LocalSeq(1), usize::MAX, Level::V0_3, false);
     }
     let operations = decode_operations(&payload).expect("replicas read what replicas write");
     let internal = |operation: Operation| match operation.command {
@@ -210,8 +210,8 @@ fn during_an_upgrade_a_receive_goes_without_extras() {
         let receive = JobOp::Receive { queues: vec!["mail".into()], most: 1, lease: None, extras };
         let (id, operation) = (CallId(1), Operation::new(receive, None));
         let mut call = Call { id, operation, deadline: Instant(9), wait_until: Some(Instant(8)) };
-        service().strip_unknown_extras(&Alone(Level::WORK), &mut call);
-        assert_eq!(call.operation.level(), Level::WORK);
+        service().strip_unknown_extras(&Alone(Level::V0_2), &mut call);
+        assert_eq!(call.operation.level(), Level::V0_2);
         assert_eq!(call.wait_until.is_some(), waits);
     }
 }
@@ -244,8 +244,8 @@ fn during_an_upgrade_a_snooze_goes_as_untried_and_a_long_delay_is_refused() {
             (Untried(MAX_DELAY + 1), None),
             (Failed(Some(MAX_DELAY + 1)), None),
         ] {
-            assert_eq!(admitted(Level::RATES, operation(asked)), meanwhile.map(operation));
-            assert_eq!(admitted(Level::SNOOZE, operation(asked)), Some(operation(asked)));
+            assert_eq!(admitted(Level::V0_4, operation(asked)), meanwhile.map(operation));
+            assert_eq!(admitted(Level::V0_5, operation(asked)), Some(operation(asked)));
         }
     }
 }
@@ -257,7 +257,7 @@ fn during_an_upgrade_a_call_goes_without_its_actor() {
     for plain in commands.map(|command| Operation::new(command, None)) {
         let mut asked = plain.clone();
         asked.set_actor(Some(Actor::default()));
-        for (level, expected) in [(Level::RATES, &plain), (Level::SNOOZE, &asked)] {
+        for (level, expected) in [(Level::V0_4, &plain), (Level::V0_5, &asked)] {
             let call = Call {
                 id: CallId(1),
                 operation: asked.clone(),
@@ -280,10 +280,10 @@ fn below_level_5_a_call_goes_without_a_caller_that_older_replicas_cannot_read() 
         let plain = Operation::new(asked.command.clone(), None);
         // The level of the state, unless the cluster is new; and that of the replica.
         for (reached, known, expected) in [
-            (None, Level::SNOOZE, &plain),
-            (None, Level::SIGNALS, &asked),
-            (Some(Level::SNOOZE), Level::SIGNALS, &plain),
-            (Some(Level::SIGNALS), Level::SIGNALS, &asked),
+            (None, Level::V0_5, &plain),
+            (None, Level::V0_6, &asked),
+            (Some(Level::V0_5), Level::V0_6, &plain),
+            (Some(Level::V0_6), Level::V0_6, &asked),
         ] {
             let mut service = service();
             if let Some(level) = reached {
@@ -306,10 +306,10 @@ fn during_an_upgrade_a_save_is_refused() {
         service().admit(&Alone(level), START, call)
     };
     assert!(matches!(
-        admitted(Level::RATES),
+        admitted(Level::V0_4),
         Err(Refusal::Unavailable { reason: Unavailable::UpgradeUnderWay { .. }, .. })
     ));
-    assert!(admitted(Level::SNOOZE).is_ok());
+    assert!(admitted(Level::V0_5).is_ok());
 }
 
 #[test]
@@ -327,8 +327,8 @@ fn during_an_upgrade_a_job_goes_without_its_scope_and_its_age_but_an_interval_is
     let get = |by| JobOp::GetItem { queue: "q".into(), by };
     let scoped = By::ScopedKey { key: "k".into(), scope: "s".into() };
     for (asked, meanwhile) in [(push(&new), push(&old)), (get(scoped), get(By::Key("k".into())))] {
-        assert_eq!(admitted(Level::SNOOZE, asked.clone()).ok(), Some(meanwhile.into()));
-        assert_eq!(admitted(Level::SIGNALS, asked.clone()).ok(), Some(asked.into()));
+        assert_eq!(admitted(Level::V0_5, asked.clone()).ok(), Some(meanwhile.into()));
+        assert_eq!(admitted(Level::V0_6, asked.clone()).ok(), Some(asked.into()));
     }
 
     let [name, cron, zone] = ["s", "@every 10s", "UTC"].map(Into::into);
@@ -336,8 +336,8 @@ fn during_an_upgrade_a_job_goes_without_its_scope_and_its_age_but_an_interval_is
     let schedule = Schedule { name, cron, zone, item: item(&old), next, last: 0, skips };
     let set = JobOp::SetSchedule { queue: "q".into(), schedule };
     let refusal = |level| format!("{:?}", admitted(level, set.clone()).unwrap_err());
-    assert!(refusal(Level::SNOOZE).contains("UpgradeUnderWay"));
-    assert!(refusal(Level::SIGNALS).contains("run NTP"), "this cluster's clocks differ");
+    assert!(refusal(Level::V0_5).contains("UpgradeUnderWay"));
+    assert!(refusal(Level::V0_6).contains("run NTP"), "this cluster's clocks differ");
 }
 
 #[test]
@@ -346,12 +346,12 @@ fn a_release_goes_by_ticks_while_the_clocks_differ() {
     let release =
         JobOp::Release { leases: vec![1], as_what: Released::Snoozed(1), error: "".into() };
     let (by_ticks, mut service) = (Operation::new(release, None), service());
-    let raise = InternalOp::Raise { level: Level::SIGNALS };
+    let raise = InternalOp::Raise { level: Level::V0_6 };
     service.state.queues.deliver(service.me, &Operation::new(raise, None));
     let mut operation = by_ticks.clone();
     operation.set_timing(Some(Timing { time: 0, surplus: 800 }));
     let call = Call { id: CallId(1), operation, deadline: Instant(9), wait_until: None };
-    let admitted = service.admit(&Alone(Level::SIGNALS), START, call);
+    let admitted = service.admit(&Alone(Level::V0_6), START, call);
     assert_eq!(admitted.ok().map(|call| call.operation), Some(by_ticks));
 }
 

@@ -351,7 +351,7 @@ mod tests {
 
     /// The calls that end in the next message.
     fn next(unsent: &mut Unsent, only_short: bool) -> Vec<u64> {
-        let message = unsent.pack(LIMIT, Level::WIDE, only_short);
+        let message = unsent.pack(LIMIT, Level::V0_3, only_short);
         assert!((1..=LIMIT).contains(&message.payload.len()));
         message.calls.into_iter().flatten().map(|call| call.0).collect()
     }

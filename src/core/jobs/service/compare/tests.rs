@@ -95,7 +95,7 @@ fn hashes(priority: i32) -> (Option<u64>, u64) {
     };
     let (queues, extras) = (vec!["mail".into()], Default::default());
     let commands: [Command; 4] = [
-        InternalOp::Raise { level: Level::SNOOZE }.into(),
+        InternalOp::Raise { level: Level::V0_5 }.into(),
         InternalOp::Compare(Compare { scope: Scope::Effects, number: 1, step: BEGIN }).into(),
         JobOp::Push { queue: "mail".into(), items: vec![job(2), job(priority)] }.into(),
         JobOp::Receive { queues, most: 1, lease: None, extras }.into(),

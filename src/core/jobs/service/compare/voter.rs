@@ -88,7 +88,7 @@ impl Service {
             Some("it runs with --no-compare")
         } else if cluster.quorum().voters.len() < 2 {
             Some("it is the only replica")
-        } else if self.state.level() < Level::SNOOZE {
+        } else if self.state.level() < Level::V0_5 {
             Some("not all replicas have joined with 0.5.0 or later yet")
         } else {
             None

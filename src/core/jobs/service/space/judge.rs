@@ -180,7 +180,7 @@ impl Service {
         now: Instant,
     ) {
         // With a limit, a cluster no longer looks new, and its first calls would not wait for the level.
-        let needed = if self.looks_new() { Level::PREVIOUS } else { Level::WIDE };
+        let needed = if self.looks_new() { Level::PREVIOUS } else { Level::V0_3 };
         if cluster.rank() != Some(0)
             || self.state.queues.level() < needed
             || now < self.space_usage.next_limit

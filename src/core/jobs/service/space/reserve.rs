@@ -56,7 +56,7 @@ impl Service {
     fn reserve_for(&self, next: u64, later: u64) -> u64 {
         let Some(Space { size, log, unfinished, .. }) = self.space_usage.space else { return 0 };
         // An upgraded replica must not step aside for a rule that the others do not have yet.
-        let later = if self.state.queues.level() < Level::SNOOZE { 0 } else { later };
+        let later = if self.state.queues.level() < Level::V0_5 { 0 } else { later };
         // Bodies can go to a file while a snapshot in progress holds them too. Its end frees that space, so they count once.
         let for_log = self.log_reserve(size);
         let doubled = self.config.body_file_bytes().min(for_log / 3);
@@ -75,9 +75,8 @@ impl Service {
         let room = free.saturating_add(log).saturating_sub(for_log);
         let limit = queues.limit_for(room / 2).max(LEAST_LIMIT).max(for_log / 2);
         // Release 0.4.0 cannot read a report that has it, and must still learn that it is too old.
-        let is_known = || {
-            queues.level() >= Level::SNOOZE && cluster.levels().all(|(_, it)| it != Level::RATES)
-        };
+        let is_known =
+            || queues.level() >= Level::V0_5 && cluster.levels().all(|(_, it)| it != Level::V0_4);
         (limit < memory && is_known()).then_some(limit)
     }
 
@@ -88,7 +87,7 @@ impl Service {
         now: Instant,
     ) {
         if cluster.rank() != Some(0)
-            || self.state.queues.level() < Level::SNOOZE
+            || self.state.queues.level() < Level::V0_5
             || now < self.space_usage.next_disk_limit
             || self.calls.unsent.has_internal()
         {

@@ -433,7 +433,7 @@ impl Opener {
         if let Some(key) = new_key {
             peer.keep_key(&fields, key);
         }
-        let level = if fields.version == VERSION { Level::WIDE } else { Level::WORK };
+        let level = if fields.version == VERSION { Level::V0_3 } else { Level::V0_2 };
         Ok(Opened { sender, incarnation, level, body })
     }
 

@@ -19,7 +19,7 @@ const NO_VIEW_BYTES: &str = "00 00  00 00  00  00";
 fn assert_bytes(header: Header, chunk: Chunk, bytes: &str) {
     let bytes = unhex(bytes);
     assert_eq!(hex(&body(&header, std::slice::from_ref(&chunk))), hex(&bytes));
-    let datagram = Datagram { header, chunks: vec![chunk], level: Level::WIDE };
+    let datagram = Datagram { header, chunks: vec![chunk], level: Level::V0_3 };
     assert_eq!(Pair::new().open_body(&bytes), Ok(datagram));
 }
 
@@ -364,7 +364,7 @@ fn transfers() {
         disk_limit: None,
     };
     let capacity = Capacity {
-        level: Level::WIDE,
+        level: Level::V0_3,
         windows: vec![16, 300],
         unasked: 69,
         throttle: 0,

@@ -64,7 +64,7 @@ impl Line {
     pub(crate) fn begin_wait(&mut self, id: u64, most: Option<u64>, clock: u64) {
         self.skip_overlapping_firing(id);
         if !self.remove_outdated(id) {
-            let (place, is_noted) = (self.place_on_waking(id), self.level >= Level::SIGNALS);
+            let (place, is_noted) = (self.place_on_waking(id), self.level >= Level::V0_6);
             let item = self.item(id);
             let saved = item.flow.saved.get_or_insert_default();
             (saved.wait, saved.has_waited) = (most, is_noted);

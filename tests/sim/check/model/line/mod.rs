@@ -448,7 +448,7 @@ impl Line {
         let counts = item.state == State::Leased
             || self.can_lease_more() && self.has_capacity(&item.group) && !overtakes;
         if counts {
-            let was_late = item.state != State::Leased && self.level >= Level::SNOOZE;
+            let was_late = item.state != State::Leased && self.level >= Level::V0_5;
             self.lease(id, seconds.unwrap_or(item.seconds), clock);
             let item = self.item(id);
             item.ended = item.ended.saturating_sub(was_late.into());
@@ -488,7 +488,7 @@ impl Line {
         let lease = self.items[&id].lease;
         let payer = self.items[&id].group.as_ref();
         if matches!(as_what, Released::NotBegun(1..))
-            && self.level >= Level::SIGNALS
+            && self.level >= Level::V0_6
             && !self.is_free_of_rate(id)
             && self.items[&id].state == State::Leased
             && self.items[&id].tick == clock + u64::from(self.items[&id].seconds) + 1
@@ -583,9 +583,7 @@ impl Line {
             }
             (ItemAction::Retry | ItemAction::RetryNow, _) => return self.retry(id),
             (ItemAction::Restart, _) => return self.restart(id),
-            (ItemAction::Cancel, State::Dead)
-                if self.level >= Level::SIGNALS && item.has_failed() =>
-            {
+            (ItemAction::Cancel, State::Dead) if self.level >= Level::V0_6 && item.has_failed() => {
                 let told = item.error.as_deref().filter(|it| *it != "lease ended");
                 let text = told.map_or_else(
                     || "cancelled".into(),
@@ -598,7 +596,7 @@ impl Line {
                 if state == State::Dead || item.is_integer && item.lease == 0 {
                     return false;
                 }
-                let is_outdated = item.is_outdated && self.level >= Level::SIGNALS;
+                let is_outdated = item.is_outdated && self.level >= Level::V0_6;
                 self.begin_stop(id, clock);
                 (self.item(id).error, self.item(id).ended) = (Some("cancelled".into()), 0);
                 if is_outdated && !self.outlasts_replacement(id) {
@@ -650,7 +648,7 @@ impl Line {
                 self.make_ready(id);
                 self.hold_behind_flow(id, clock);
             } else if !self.remove_outdated(id) {
-                let most = if self.level >= Level::SNOOZE { 2 } else { 1 };
+                let most = if self.level >= Level::V0_5 { 2 } else { 1 };
                 let item = self.item(id);
                 (item.error, item.ended) = (Some("lease ended".into()), (item.ended + 1).min(most));
                 self.fail(id, 0, clock);
@@ -843,7 +841,7 @@ impl Line {
     }
 
     fn take_back(&mut self, id: u64, delay: u32, clock: u64) {
-        let (keeps_error, timing) = (self.level >= Level::RATES, self.timing);
+        let (keeps_error, timing) = (self.level >= Level::V0_4, self.timing);
         let ends = timing.filter(|_| delay > 0);
         let ends = ends.map(|it| it.time + u64::from(delay) * 1_000 - it.surplus);
         if self.items[&id].expires.zip(ends).is_some_and(|(expiry, end)| expiry <= end) {

@@ -53,7 +53,7 @@ impl Line {
     }
 
     pub(super) fn is_ordered(&self, item: &Known) -> bool {
-        self.level >= Level::SNOOZE
+        self.level >= Level::V0_5
             && self.settings.max_leased_per_group == 1
             && item.group.is_some()
             && item.due.is_none()
@@ -76,7 +76,7 @@ impl Line {
             let is_held = self.is_ordered(item)
                 && self.items.iter().any(|(id, it)| it.group == item.group && holds_up(*id, it));
             let waits = item.state == State::Ready
-                || item.state == State::Delayed && self.level >= Level::SNOOZE;
+                || item.state == State::Delayed && self.level >= Level::V0_5;
             waits && !item.is_integer && !is_held
         };
         let slots = Vec::from_iter(
@@ -96,7 +96,7 @@ impl Line {
                 Known {
                     past: Past { move_time, ..Past::default() },
                     due: item.due,
-                    expires: item.expires.filter(|_| self.level >= Level::SNOOZE),
+                    expires: item.expires.filter(|_| self.level >= Level::V0_5),
                     tick,
                     ends: item.ends.filter(|_| item.awaits_retry()),
                     ..item.anew()

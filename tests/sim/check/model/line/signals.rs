@@ -190,14 +190,13 @@ impl Line {
 
     /// Whether a flow has begun with this key, so that a schedule skips its firing.
     pub(crate) fn has_flow_with(&self, key: Key<'_>) -> bool {
-        self.level >= Level::SIGNALS
-            && self.live_with(key).iter().any(|id| self.items[id].resumes())
+        self.level >= Level::V0_6 && self.live_with(key).iter().any(|id| self.items[id].resumes())
     }
 
     /// A job begins to wait. A later firing of its schedule goes, unless that has begun too.
     pub(super) fn skip_overlapping_firing(&mut self, id: u64) {
         let options = self.items[&id].content.options();
-        let key = key_of(&options).filter(|_| self.level >= Level::SIGNALS);
+        let key = key_of(&options).filter(|_| self.level >= Level::V0_6);
         let Some(later) = key.and_then(|key| self.live_with(key).into_iter().find(|it| *it > id))
         else {
             return;

@@ -64,15 +64,15 @@ impl Run {
                 JobOp::Receive { queues: vec![queue], most: 12, lease: Some(20), extras }
             }
             25 => JobOp::Remove { queue, which: Which::Ids(ids) },
-            26 if level >= Level::RATES => {
+            26 if level >= Level::V0_4 => {
                 JobOp::Move { queue, to: Some(self.queue()), ids, time: NOW, is_trusted: true }
             }
             26 | 27 => {
-                let dead_queue = (level >= Level::RATES).then_some(self.queue());
+                let dead_queue = (level >= Level::V0_4).then_some(self.queue());
                 let texts = TextChanges { dead_queue, ..Default::default() };
                 JobOp::Set { queue, changes: Default::default(), texts }
             }
-            28..31 if level >= Level::SNOOZE => JobOp::Save(Save {
+            28..31 if level >= Level::V0_5 => JobOp::Save(Save {
                 lease: leases.first().copied().unwrap_or(1),
                 version: 1,
                 checkpoint: Some(Content::of_body(&[b'x'; 200])),
@@ -126,13 +126,13 @@ fn hash_of(level: Level, has_limit: bool) -> String {
 #[test]
 fn without_a_limit_the_rules_of_release_0_2_hold() {
     assert_eq!(
-        [hash_of(Level::WIDE, false), hash_of(Level::SNOOZE, false)],
+        [hash_of(Level::V0_3, false), hash_of(Level::V0_5, false)],
         ["e11aa668638eedc1", "fa1d0ca8394bb7c3"]
     );
 }
 
 #[test]
 fn each_level_has_the_rules_of_its_release() {
-    let hashes = [Level::WIDE, Level::RATES, Level::SNOOZE].map(|level| hash_of(level, true));
+    let hashes = [Level::V0_3, Level::V0_4, Level::V0_5].map(|level| hash_of(level, true));
     assert_eq!(hashes, ["9c6343fc5a3bbaea", "06f498eb08a42f6f", "9a7354d3b7cd6423"]);
 }

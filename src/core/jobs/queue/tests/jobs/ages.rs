@@ -6,7 +6,7 @@ use crate::model::types::Level;
 
 #[test]
 fn each_job_is_removed_at_its_own_age_unless_a_worker_has_it() {
-    let queues = &mut lean_at(Level::SIGNALS, 1 << 30);
+    let queues = &mut lean_at(Level::V0_6, 1 << 30);
     configure(queues, "q", SettingChanges::default());
     let empty = queues.items_memory();
     let aged = |age, delay| ItemOptions { max_age: Some(age), delay, ..Default::default() };
@@ -33,7 +33,7 @@ fn each_job_is_removed_at_its_own_age_unless_a_worker_has_it() {
 
 #[test]
 fn removals_hold_up_no_due_time_and_no_receive() {
-    let queues = &mut lean_at(Level::SIGNALS, 1 << 30);
+    let queues = &mut lean_at(Level::V0_6, 1 << 30);
     let old = vec![ItemOptions { max_age: Some(1_000), ..Default::default() }; 100];
     (0..11).for_each(|_| drop(push_with(queues, "results", &old)));
     push_with(queues, "q", &[ItemOptions { delay: Some(5_000), ..Default::default() }]);
@@ -44,7 +44,7 @@ fn removals_hold_up_no_due_time_and_no_receive() {
 
 #[test]
 fn a_dead_job_that_owes_its_handler_outlasts_its_age_and_a_later_version() {
-    let queues = &mut lean_at(Level::SIGNALS, 1 << 30);
+    let queues = &mut lean_at(Level::V0_6, 1 << 30);
     let (key, replace) = (Some("k".into()), Some(true));
     let version = ItemOptions { key, replace, ..Default::default() };
     push_with(queues, "q", &[ItemOptions { max_age: Some(1_000), ..version.clone() }]);

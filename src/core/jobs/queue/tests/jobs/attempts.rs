@@ -7,17 +7,17 @@ use crate::model::types::Level;
 #[test]
 fn a_task_exceeds_the_default_but_no_limit_that_was_set() {
     for (level, set, most) in [
-        (Level::SIGNALS, None, 25),
-        (Level::SIGNALS, Some(20), 20),
-        (Level::SIGNALS, Some(0), 25),
-        (Level::SIGNALS, Some(99), 25),
-        (Level::SNOOZE, Some(20), 25),
-        (Level::SNOOZE, Some(3), 3),
+        (Level::V0_6, None, 25),
+        (Level::V0_6, Some(20), 20),
+        (Level::V0_6, Some(0), 25),
+        (Level::V0_6, Some(99), 25),
+        (Level::V0_5, Some(20), 25),
+        (Level::V0_5, Some(3), 3),
     ] {
         for length in [1, 999] {
             let queues = &mut lean_at(level, 1 << 30);
             configure(queues, "q", SettingChanges { max_attempts: set, ..Default::default() });
-            internal(queues, InternalOp::Raise { level: Level::SIGNALS });
+            internal(queues, InternalOp::Raise { level: Level::V0_6 });
             let texts =
                 TextChanges { task_attempts: [("mail".into(), 25)].into(), ..Default::default() };
             set_texts(queues, "q", SettingChanges::default(), texts);

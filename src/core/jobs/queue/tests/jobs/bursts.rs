@@ -23,7 +23,7 @@ fn rate(is_of_group: bool, [count, period, burst]: [u32; 3]) -> SettingChanges {
 
 /// A backlog in one group, under such a rate.
 fn rated(is_of_group: bool, numbers: [u32; 3]) -> Queues {
-    let mut queues = lean_at(Level::SIGNALS, 1 << 30);
+    let mut queues = lean_at(Level::V0_6, 1 << 30);
     configure(&mut queues, "q", rate(is_of_group, numbers));
     (0..6).for_each(|_| drop(push_with(&mut queues, "q", &vec![in_group("g"); 100])));
     queues
@@ -100,7 +100,7 @@ fn a_burst_that_is_turned_off_and_on_stays_spent_but_holds_back_no_faster_one() 
 fn a_group_that_cleaning_has_not_reached_keeps_its_spent_burst_too() {
     const GROUPS: u64 = MAX_TOUCHED as u64 + 100;
     for sweeps in [false, true] {
-        let queues = &mut lean_at(Level::SIGNALS, 1 << 30);
+        let queues = &mut lean_at(Level::V0_6, 1 << 30);
         configure(queues, "q", rate(true, [3, DAY, 3]));
         let work = |queues: &mut Queues, each| {
             for group in (0..GROUPS).flat_map(|number| name(number, 16)) {

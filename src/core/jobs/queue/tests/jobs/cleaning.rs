@@ -40,7 +40,7 @@ fn at_end_of_lease(level: Level, fill: impl Fn(&mut Queues), queue: &str) -> Que
 fn a_lease_ends_at_its_tick_however_much_is_to_be_cleaned() {
     for (fill, queue) in [(keys as fn(&mut Queues), "old"), (dead_jobs, "q"), (idle_queues, "q")] {
         // The logs of release 0.4.0 keep their effects.
-        for (level, leased) in [(Level::RATES, 1), (Level::SNOOZE, 0)] {
+        for (level, leased) in [(Level::V0_4, 1), (Level::V0_5, 0)] {
             let mut queues = at_end_of_lease(level, fill, queue);
             assert_eq!(queues.summary(queue).unwrap().counts[1], leased);
             assert_eq!((queues.is_overdue(), queues.holds_clock()), (true, leased == 1));
@@ -56,7 +56,7 @@ fn late_cleaning_deletes_no_queue_that_had_a_lease_when_its_idle_time_ended() {
         keys(queues);
         configure(queues, "q", SettingChanges { max_idle: Some(2), ..Default::default() });
     };
-    let mut queues = at_end_of_lease(Level::SNOOZE, fill, "q");
+    let mut queues = at_end_of_lease(Level::V0_5, fill, "q");
     internal(&mut queues, InternalOp::Sweep { at: 4 });
     assert!(!queues.is_overdue());
     assert_eq!(queues.summary("q").unwrap().counts, [1, 0, 0, 0]);

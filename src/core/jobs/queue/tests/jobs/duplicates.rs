@@ -49,7 +49,7 @@ fn ways(level: Level, ids: &[u64]) -> [(Queues, JobOp); 5] {
 
 #[test]
 fn no_way_brings_back_a_job_whose_work_is_done_until_its_key_is_freed() {
-    for (mut queues, work) in ways(Level::SIGNALS, &[1]) {
+    for (mut queues, work) in ways(Level::V0_6, &[1]) {
         bury(&mut queues, keyed());
         finish(&mut queues, keyed());
         assert_eq!(call(&mut queues, work.clone()), Ok(JobReply::ChangedExcept(0, 1)), "{work:?}");
@@ -61,10 +61,10 @@ fn no_way_brings_back_a_job_whose_work_is_done_until_its_key_is_freed() {
 
 #[test]
 fn an_old_log_still_brings_it_back() {
-    for (mut queues, work) in ways(Level::SNOOZE, &[1]) {
+    for (mut queues, work) in ways(Level::V0_5, &[1]) {
         bury(&mut queues, keyed());
         finish(&mut queues, keyed());
-        if work.level() <= Level::SNOOZE {
+        if work.level() <= Level::V0_5 {
             assert_eq!(call(&mut queues, work), Ok(JobReply::Changed(1)));
         }
     }
@@ -72,7 +72,7 @@ fn an_old_log_still_brings_it_back() {
 
 #[test]
 fn only_the_newest_job_of_each_scope_comes_back() {
-    for (mut queues, work) in ways(Level::SIGNALS, &[1, 2, 3]) {
+    for (mut queues, work) in ways(Level::V0_6, &[1, 2, 3]) {
         for (scope, group) in [("a", "old"), ("b", "other"), ("a", "new")] {
             let (key_scope, group) = (Some(scope.into()), Some(group.into()));
             bury(&mut queues, ItemOptions { key_scope, group, ..keyed() });
@@ -86,7 +86,7 @@ fn only_the_newest_job_of_each_scope_comes_back() {
 
 #[test]
 fn a_later_job_that_has_failed_goes_first_but_not_a_cancelled_one() {
-    let mut queues = keeping(Level::SIGNALS);
+    let mut queues = keeping(Level::V0_6);
     (0..2).for_each(|_| bury(&mut queues, keyed()));
     let retry = change(ItemAction::Retry, &[1]);
     assert_eq!(call(&mut queues, retry.clone()), Ok(JobReply::ChangedExcept(0, 1)));
@@ -99,12 +99,12 @@ fn a_later_job_that_has_failed_goes_first_but_not_a_cancelled_one() {
 #[test]
 fn a_version_comes_back_after_earlier_versions_but_not_after_a_plain_job() {
     let version = || ItemOptions { replace: Some(true), ..keyed() };
-    for (mut queues, work) in ways(Level::SIGNALS, &[1, 2]) {
+    for (mut queues, work) in ways(Level::V0_6, &[1, 2]) {
         finish(&mut queues, version());
         bury(&mut queues, version());
         assert_eq!(call(&mut queues, work), Ok(JobReply::Changed(1)));
     }
-    for (mut queues, work) in ways(Level::SIGNALS, &[1]) {
+    for (mut queues, work) in ways(Level::V0_6, &[1]) {
         bury(&mut queues, version());
         finish(&mut queues, keyed());
         assert_eq!(call(&mut queues, work), Ok(JobReply::ChangedExcept(0, 1)));
@@ -113,7 +113,7 @@ fn a_version_comes_back_after_earlier_versions_but_not_after_a_plain_job() {
 
 #[test]
 fn the_descendants_of_a_duplicate_stay_dead_with_it() {
-    let mut queues = keeping(Level::SIGNALS);
+    let mut queues = keeping(Level::V0_6);
     push_with(&mut queues, "q", &[keyed()]);
     for (from, to) in [("q", "parts"), ("parts", "leaves")] {
         let lease = next(&mut queues, from).lease;
@@ -146,7 +146,7 @@ fn found(queues: &Queues, queue: &str) -> [Option<u64>; 2] {
 #[test]
 fn dead_jobs_no_longer_answer_for_their_key_once_a_later_one_is_done() {
     for place in ["q", "failed"] {
-        let queues = &mut lean_at(Level::SIGNALS, 1 << 30);
+        let queues = &mut lean_at(Level::V0_6, 1 << 30);
         configure(queues, "failed", SettingChanges::default());
         if place == "failed" {
             moves::redirect(queues, "q", "failed");
@@ -164,7 +164,7 @@ fn dead_jobs_no_longer_answer_for_their_key_once_a_later_one_is_done() {
 
 #[test]
 fn a_superseded_job_answers_again_after_its_retry_and_an_earlier_job_supersedes_none() {
-    let queues = &mut lean_at(Level::SIGNALS, 1 << 30);
+    let queues = &mut lean_at(Level::V0_6, 1 << 30);
     bury(queues, scoped("a"));
     finish(queues, scoped("a"));
     assert_eq!(call(queues, change(ItemAction::Retry, &[1])), Ok(JobReply::Changed(1)));
@@ -178,7 +178,7 @@ fn a_superseded_job_answers_again_after_its_retry_and_an_earlier_job_supersedes_
 #[test]
 fn a_failed_job_can_be_cancelled_once_except_in_an_old_log() {
     for (level, counts, error) in
-        [(Level::SIGNALS, [1, 0], "cancelled; last error: 1"), (Level::SNOOZE, [0, 0], "1")]
+        [(Level::V0_6, [1, 0], "cancelled; last error: 1"), (Level::V0_5, [0, 0], "1")]
     {
         let queues = &mut lean_at(level, 1 << 30);
         bury(queues, keyed());
@@ -197,7 +197,7 @@ fn a_failed_job_can_be_cancelled_once_except_in_an_old_log() {
 
 #[test]
 fn a_job_whose_work_is_done_stays_dead_after_its_kept_key_has_expired() {
-    for (mut queues, work) in ways(Level::SIGNALS, &[1]) {
+    for (mut queues, work) in ways(Level::V0_6, &[1]) {
         bury(&mut queues, scoped("a"));
         finish(&mut queues, scoped("a"));
         (0..101).for_each(|_| tick(&mut queues));
@@ -210,7 +210,7 @@ fn a_job_whose_work_is_done_stays_dead_after_its_kept_key_has_expired() {
 
 #[test]
 fn so_does_an_older_job_that_has_no_mark_itself() {
-    for (mut queues, work) in ways(Level::SIGNALS, &[1]) {
+    for (mut queues, work) in ways(Level::V0_6, &[1]) {
         bury(&mut queues, scoped("a"));
         if let JobOp::Move { .. } = work {
             bury(&mut queues, scoped("a"));
@@ -226,7 +226,7 @@ fn so_does_an_older_job_that_has_no_mark_itself() {
 
 #[test]
 fn the_cancel_of_a_failed_job_lets_no_earlier_one_with_its_key_come_back() {
-    let queues = &mut keeping(Level::SIGNALS);
+    let queues = &mut keeping(Level::V0_6);
     bury(queues, keyed());
     push_with(queues, "q", &[keyed()]);
     let lease = next(queues, "q").lease;

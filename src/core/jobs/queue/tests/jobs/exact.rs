@@ -16,7 +16,7 @@ pub(super) fn release_at(
     let terms = Terms { timing: Some(Timing { time, surplus }), ..Terms::default() };
     let (operation, mut bytes) = (Operation::new(work, None).with_terms(terms), Vec::new());
     operation.encode(&mut bytes);
-    assert_eq!(operation.level(), Level::SIGNALS);
+    assert_eq!(operation.level(), Level::V0_6);
     queues.deliver(ORIGIN, &decode_operations(&bytes).unwrap()[0]);
 }
 
@@ -27,7 +27,7 @@ fn a_delay_ends_at_its_millisecond_and_holds_up_its_group_until_then() {
         (Released::Failed(None), 0, 1_000),
         (Released::Snoozed(86_400), 0, 86_400_000),
     ] {
-        let queues = &mut lean_at(Level::SIGNALS, 1 << 30);
+        let queues = &mut lean_at(Level::V0_6, 1 << 30);
         push_with(queues, "q", &[in_group("g"), in_group("g")]);
         let lease = receive(queues, "q", 1, None)[0].lease;
         release_at(queues, lease, as_what, NOW, surplus);
@@ -54,7 +54,7 @@ fn only_a_release_with_a_delay_has_a_timing() {
 #[test]
 fn a_job_that_would_expire_during_its_delay_is_dead_at_once_and_frees_its_key() {
     for (surplus, state) in [(0, State::Dead), (1, State::Delayed)] {
-        let queues = &mut lean_at(Level::SIGNALS, 1 << 30);
+        let queues = &mut lean_at(Level::V0_6, 1 << 30);
         let options = [ItemOptions { key: Some("k".into()), ttl: Some(5_000), ..in_group("g") }];
         push_with(queues, "q", &options);
         let job = receive(queues, "q", 1, None).remove(0);

@@ -11,7 +11,7 @@ use crate::test_tools::{Random, hex, unhex};
 const PARTS: &str = "7";
 
 fn state() -> Queues {
-    lean_at(Level::SNOOZE, 1 << 30)
+    lean_at(Level::V0_5, 1 << 30)
 }
 
 pub(super) fn next(queues: &mut Queues, queue: &str) -> Item {
@@ -144,7 +144,7 @@ fn a_replaced_child_counts_as_skipped_unless_it_was_dead() {
         ("dead", removed, |it| change(it, PARTS, ItemAction::Cancel)),
     ];
     for (name, counts, before) in states {
-        let mut queues = lean_at(Level::SIGNALS, 1 << 30);
+        let mut queues = lean_at(Level::V0_6, 1 << 30);
         spawn(&mut queues, ["flows", PARTS], &[version()]);
         before(&mut queues);
         drop(push_with(&mut queues, PARTS, &[version().options()]));
@@ -273,7 +273,7 @@ fn a_long_checkpoint_moves_with_its_job() {
 
 #[test]
 fn a_full_queue_of_jobs_with_steps_drains_and_leaves_room_for_small_queues() {
-    let mut queues = lean_at(Level::SNOOZE, 2 << 20);
+    let mut queues = lean_at(Level::V0_5, 2 << 20);
     while push_hundred(&mut queues, "q", PLAIN, 200).is_ok() {}
     while call(&mut queues, JobOp::Push { queue: "q".into(), items: vec![content("")] }).is_ok() {}
     let mut saved = 0;
@@ -290,7 +290,7 @@ fn a_full_queue_of_jobs_with_steps_drains_and_leaves_room_for_small_queues() {
 #[test]
 fn a_full_queue_of_parents_drains_and_leaves_room_for_small_queues() {
     for result in [10, 250] {
-        let mut queues = lean_at(Level::SNOOZE, 2 << 20);
+        let mut queues = lean_at(Level::V0_5, 2 << 20);
         while push_hundred(&mut queues, "q", PLAIN, 200).is_ok() {}
         while call(&mut queues, JobOp::Push { queue: "q".into(), items: vec![content("")] }).is_ok()
         {
@@ -316,7 +316,7 @@ fn a_full_queue_of_parents_drains_and_leaves_room_for_small_queues() {
 
 #[test]
 fn results_stop_at_full_memory_and_their_parent_is_named() {
-    let mut queues = lean_at(Level::SNOOZE, 2 << 20);
+    let mut queues = lean_at(Level::V0_5, 2 << 20);
     spawn(&mut queues, ["flows", PARTS], &vec![content(""); 3_000]);
     assert_eq!(finish_all(&mut queues, PARTS, 250), Err(queues.admission().full()));
     let holder = again(&queues).holder_of_memory().unwrap();
@@ -388,7 +388,7 @@ fn operations_have_these_bytes_and_no_junk_in_them_or_in_a_snapshot_panics() {
         .unwrap();
     for (work, bytes) in all {
         let (operation, bytes) = (Operation::new(work, None), unhex(bytes));
-        assert_eq!(operation.level(), Level::SNOOZE);
+        assert_eq!(operation.level(), Level::V0_5);
         assert_eq!(decode_operations(&bytes), Ok(vec![operation.clone()]));
         for _ in 0..2_000 {
             let (junk, mut fork) = (random.mutated(&bytes), queues.fork());

@@ -379,7 +379,7 @@ fn scopes_ages_delays_overrides_and_bursts_take_no_more_memory_than_they_count_f
         ("a burst", |queues| bursts(queues, 1)),
         ("bursts", |queues| bursts(queues, 100)),
     ];
-    let raise = InternalOp::Raise { level: crate::model::types::Level::SIGNALS };
+    let raise = InternalOp::Raise { level: crate::model::types::Level::V0_6 };
     let all = cases.map(|(what, fill)| {
         (
             what,
@@ -484,7 +484,7 @@ fn failure_handlers_and_the_jobs_that_wait_for_them_take_no_more_memory_than_the
 #[test]
 fn half_a_gibibyte_holds_a_million_children_or_their_results() {
     for length in [64, 600] {
-        let mut queues = lean_at(crate::model::types::Level::SNOOZE, 512 << 20);
+        let mut queues = lean_at(crate::model::types::Level::V0_5, 512 << 20);
         let child = Content::new(NOW, Vec::new(), &vec![b'x'; length]);
         let fit = |queues: &Queues| queues.fill().1 * JOBS / queues.fill().0;
         spawn(&mut queues, ["flows", "q"], &vec![child; JOBS as usize]);

@@ -87,7 +87,7 @@ fn only_another_rate_starts_the_count_again() {
 
 #[test]
 fn the_last_second_still_counts_under_another_rate_from_level_5_on() {
-    for (level, more) in [(Level::SNOOZE, 3), (Level::SIGNALS, 1)] {
+    for (level, more) in [(Level::V0_5, 3), (Level::V0_6, 1)] {
         let mut queues = lean_at(level, 1 << 30);
         configure(&mut queues, "q", rate(2, 1));
         push_with(&mut queues, "q", &vec![in_group("a"); 9]);

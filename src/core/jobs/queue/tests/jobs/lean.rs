@@ -7,7 +7,7 @@ use crate::model::types::Level;
 
 pub(super) fn lean(memory: u64) -> Queues {
     let mut queues = Queues::new(Limits::DEFAULT);
-    internal(&mut queues, InternalOp::Raise { level: Level::RATES });
+    internal(&mut queues, InternalOp::Raise { level: Level::V0_4 });
     internal(&mut queues, InternalOp::Limit { memory });
     queues
 }

@@ -17,7 +17,7 @@ fn set(queues: &mut Queues, changes: SettingChanges) {
 fn expiry_keeps_the_last_error() {
     let both = ["broken", "lease ended", "late"].map(|it| format!("expired; last error: {it}"));
     let only = ["expired"; 3].map(str::to_owned);
-    for (level, expected) in [(Level::WIDE, only), (Level::RATES, both)] {
+    for (level, expected) in [(Level::V0_3, only), (Level::V0_4, both)] {
         let mut queues = at(level);
         let options = ItemOptions { ttl: Some(5), ..Default::default() };
         let items = vec![Content::with_options(1, &options, Vec::new(), b""); 4];
@@ -46,7 +46,7 @@ fn expiry_keeps_the_last_error() {
 
 #[test]
 fn a_firing_that_its_key_blocks_counts_as_skipped() {
-    let mut queues = at(Level::RATES);
+    let mut queues = at(Level::V0_4);
     let options = ItemOptions { key: Some("k".into()), ..Default::default() };
     let (name, cron, zone) = ("s".into(), "c".into(), "z".into());
     let (item, next) = (Content::with_options(1, &options, Vec::new(), b""), Default::default());
@@ -74,7 +74,7 @@ fn a_firing_that_its_key_blocks_counts_as_skipped() {
 #[test]
 fn ticks_free_a_slot_one_tick_after_its_time() {
     for (count, period, at_once, ticks) in [(5, 1, 5, 2), (1, 10, 1, 11), (500, 86_400, 1, 174)] {
-        let mut queues = at(Level::RATES);
+        let mut queues = at(Level::V0_4);
         push(&mut queues, "q", &["a"; 100]);
         let (max_per_period, rate_period) = (Some(count), Some(period));
         for tick_number in 0..=2 * ticks {
@@ -93,11 +93,11 @@ fn ticks_free_a_slot_one_tick_after_its_time() {
 
 #[test]
 fn an_upgrade_forgives_no_debt() {
-    let mut queues = at(Level::WIDE);
+    let mut queues = at(Level::V0_3);
     set(&mut queues, SettingChanges { max_per_period: Some(60), ..Default::default() });
     push(&mut queues, "q", &["a"; 3]);
     assert_eq!(receive(&mut queues, "q", 9, Some(999)).len(), 1);
-    internal(&mut queues, InternalOp::Raise { level: Level::RATES });
+    internal(&mut queues, InternalOp::Raise { level: Level::V0_4 });
     for _ in 0..60 {
         assert_eq!(receive(&mut queues, "q", 9, Some(999)), []);
         tick(&mut queues);
@@ -108,7 +108,7 @@ fn an_upgrade_forgives_no_debt() {
 /// A new cluster takes calls between its `Raise` and its first `Limit`. The cancelled job's neighbours get records too.
 #[test]
 fn a_cancel_before_the_first_limit_leaves_a_state_that_is_read_back() {
-    for level in [Level::RATES, Level::HIGHEST] {
+    for level in [Level::V0_4, Level::HIGHEST] {
         let mut queues = at(level);
         push(&mut queues, "q", &["a", "b", "c"]);
         let states = [State::Ready].into_iter().collect();

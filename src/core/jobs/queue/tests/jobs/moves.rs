@@ -130,7 +130,7 @@ fn a_full_memory_loses_no_job_to_its_dead_queue() {
 
 #[test]
 fn the_items_of_a_run_become_dead_letters_in_their_order() {
-    for (level, expected) in [(Level::RATES, [2, 1, 3]), (Level::SNOOZE, [1, 2, 3])] {
+    for (level, expected) in [(Level::V0_4, [2, 1, 3]), (Level::V0_5, [1, 2, 3])] {
         let mut queues = lean_at(level, 1 << 30);
         redirect(&mut queues, "q", "dead");
         configure(&mut queues, "dead", SettingChanges::default());
@@ -156,7 +156,7 @@ fn the_items_of_a_run_become_dead_letters_in_their_order() {
 
 #[test]
 fn a_later_page_of_dead_letters_passes_only_those_of_other_sources() {
-    let mut queues = lean_at(Level::SNOOZE, 1 << 30);
+    let mut queues = lean_at(Level::V0_5, 1 << 30);
     configure(&mut queues, "dead", SettingChanges::default());
     for source in ["a", "a", "b"] {
         redirect(&mut queues, source, "dead");

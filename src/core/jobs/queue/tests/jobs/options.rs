@@ -25,10 +25,10 @@ fn after(work: JobOp) -> Queues {
 #[test]
 fn only_operations_with_new_options_have_new_bytes_and_a_new_level() {
     for (work, level, bytes) in [
-        (set(None), Level::WORK, "0d 0171 00 08 00"),
-        (set(Some(9)), Level::WIDE, "13 0171 0207 0409 00"),
-        (push_with(None, 1), Level::WORK, "08 0171 01 07 01 01 016b0176 62"),
-        (push_with(Some(-1), 1), Level::WIDE, "08 0171 01 0a 01 41 0401 00 016b0176 62"),
+        (set(None), Level::V0_2, "0d 0171 00 08 00"),
+        (set(Some(9)), Level::V0_3, "13 0171 0207 0409 00"),
+        (push_with(None, 1), Level::V0_2, "08 0171 01 07 01 01 016b0176 62"),
+        (push_with(Some(-1), 1), Level::V0_3, "08 0171 01 0a 01 41 0401 00 016b0176 62"),
     ] {
         let (operation, mut encoded) = (Operation::new(work, None), Vec::new());
         operation.encode(&mut encoded);

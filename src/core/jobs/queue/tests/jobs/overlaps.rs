@@ -17,7 +17,7 @@ fn send(queues: &mut Queues, item: Content) {
 /// Job 1 runs with the lease 1, and job 2 is next in its group.
 fn running(level: Level, key: Option<&str>) -> Queues {
     let mut queues = lean_at(level, 1 << 30);
-    if level >= Level::SIGNALS {
+    if level >= Level::V0_6 {
         let texts = TextChanges { on_failure: [("t".into(), true)].into(), ..Default::default() };
         set_texts(&mut queues, "q", SettingChanges::default(), texts);
     }
@@ -529,7 +529,7 @@ fn the_logs_of_release_0_5_keep_their_overlaps() {
     let causes: [fn(&mut Queues); 2] =
         [|it| change(it, ItemAction::Cancel), |it| spawn(it, ("other", job(None)), Some(0))];
     for cause in causes {
-        let mut queues = running(Level::SNOOZE, Some("k"));
+        let mut queues = running(Level::V0_5, Some("k"));
         cause(&mut queues);
         assert_eq!(delivered(&mut queues), [2]);
     }

@@ -24,7 +24,7 @@ fn leased(most: u32) -> SettingChanges {
 
 #[test]
 fn an_override_holds_through_a_plain_set_whose_value_then_returns() {
-    let queues = &mut lean_at(Level::SIGNALS, 1 << 30);
+    let queues = &mut lean_at(Level::V0_6, 1 << 30);
     push(queues, "q", &["a"; 9]);
     set(queues, leased(2), over());
     let queue = set(queues, SettingChanges { lease: Some(9), ..leased(8) }, TextChanges::default());
@@ -38,7 +38,7 @@ fn an_override_holds_through_a_plain_set_whose_value_then_returns() {
 
 #[test]
 fn a_rate_is_one_setting_and_so_is_a_dead_queue() {
-    let queues = &mut lean_at(Level::SIGNALS, 1 << 30);
+    let queues = &mut lean_at(Level::V0_6, 1 << 30);
     let shown = |it: QueueSummary| {
         let Settings { max_per_period, rate_period, burst, .. } = it.settings;
         (max_per_period, rate_period, burst, it.texts.and_then(|it| it.dead_queue.clone()))
@@ -56,7 +56,7 @@ fn a_rate_is_one_setting_and_so_is_a_dead_queue() {
 
 #[test]
 fn the_timeline_and_the_audit_log_show_overrides() {
-    let queues = &mut lean_at(Level::SIGNALS, 1 << 30);
+    let queues = &mut lean_at(Level::V0_6, 1 << 30);
     queues.recorder.notes_changes = true;
     for (changes, texts, line, beneath) in [
         (leased(2), over(), "override max-leased from 0 to 2", Some("0")),

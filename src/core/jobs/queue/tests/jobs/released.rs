@@ -67,7 +67,7 @@ fn random_command_of_0_3(random: &mut Random, queues: &Queues) -> Command {
     };
     let next = Occurrence { time: now + 1, local: 0 };
     match random.below(50) {
-        _ if queues.level() < Level::WIDE => InternalOp::Raise { level: Level::WIDE }.into(),
+        _ if queues.level() < Level::V0_3 => InternalOp::Raise { level: Level::V0_3 }.into(),
         0 => {
             let max_per_period = Some([0, 1_000, 3_600, 9_000][random.index(4)]);
             let keep_keys = Some(random.below(3) as u32);
@@ -93,7 +93,7 @@ fn random_command_of_0_3(random: &mut Random, queues: &Queues) -> Command {
 /// The same at the level of 0.4.0, with more ticks: release 0.5.0 counts the leases that end in a row.
 fn random_command_of_0_4(random: &mut Random, queues: &Queues) -> Command {
     match random.below(5) {
-        _ if queues.level() < Level::RATES => InternalOp::Raise { level: Level::RATES }.into(),
+        _ if queues.level() < Level::V0_4 => InternalOp::Raise { level: Level::V0_4 }.into(),
         0 => InternalOp::Tick { from: queues.clock() }.into(),
         _ => random_command_of_0_3(random, queues),
     }

@@ -6,7 +6,7 @@ use super::*;
 use crate::model::types::Level;
 
 const MEMORY: u64 = 2 << 20;
-const BOTH: [Level; 2] = [Level::RATES, Level::SNOOZE];
+const BOTH: [Level; 2] = [Level::V0_4, Level::V0_5];
 
 fn fill(queues: &mut Queues, queue: &str) {
     while push_hundred(queues, queue, PLAIN, 200).is_ok() {}
@@ -59,7 +59,7 @@ fn commits_into_empty_queues_stay_within_the_memory() {
 fn a_pipeline_drains_a_state_that_is_full_or_far_beyond() {
     for level in BOTH {
         let mut queues = fanned_out(level);
-        internal(&mut queues, InternalOp::Raise { level: Level::SNOOZE });
+        internal(&mut queues, InternalOp::Raise { level: Level::V0_5 });
         // The first stage takes all of the overdraft that it can.
         for label in 1..600 {
             pass_on(&mut queues, "inbox", &label.to_string());
@@ -107,7 +107,7 @@ fn dead_letters_reach_their_queue_once_there_is_room() {
 
 #[test]
 fn dead_letters_stop_waiting_for_a_queue_that_is_gone() {
-    let mut queues = lean_at(Level::SNOOZE, MEMORY);
+    let mut queues = lean_at(Level::V0_5, MEMORY);
     redirect(&mut queues, "q", "dead");
     push_hundred(&mut queues, "q", PLAIN, 20).unwrap();
     fill(&mut queues, "dead");
@@ -155,7 +155,7 @@ fn the_long_headers_of_a_number_leave_the_memory() {
 
 #[test]
 fn a_small_disk_forgets_no_answer() {
-    let mut queues = lean_at(Level::SNOOZE, MEMORY);
+    let mut queues = lean_at(Level::V0_5, MEMORY);
     internal(&mut queues, InternalOp::DiskLimit { memory: MEMORY / 16 });
     let ack = |client: u32, lease| {
         let name = RequestName { client: client.to_string().into(), number: 1 };

@@ -21,7 +21,7 @@ fn a_key_skips_its_own_scope_and_pushes_without_one() {
     for (first, second, is_stored) in
         [("a", "b", true), ("a", "a", false), ("a", "", false), ("", "a", false)]
     {
-        let mut queues = lean_at(Level::SIGNALS, 1 << 30);
+        let mut queues = lean_at(Level::V0_6, 1 << 30);
         assert_eq!(
             push_with(&mut queues, "one call", &[keyed(first), keyed(second)])[1] > 0,
             is_stored
@@ -42,7 +42,7 @@ fn a_key_skips_its_own_scope_and_pushes_without_one() {
 
 #[test]
 fn a_lookup_sees_its_scope_but_get_key_and_free_key_see_all() {
-    let queues = &mut lean_at(Level::SIGNALS, 1 << 30);
+    let queues = &mut lean_at(Level::V0_6, 1 << 30);
     configure(queues, "q", SettingChanges { key_window: Some(9), ..Default::default() });
     push_with(queues, "q", &[keyed("a"), keyed("b")]);
     let find = |queues: &mut Queues, scope: &str| {
@@ -63,7 +63,7 @@ fn a_lookup_sees_its_scope_but_get_key_and_free_key_see_all() {
 
 #[test]
 fn a_send_that_is_repeated_with_a_scope_counts_once() {
-    let mut queues = lean_at(Level::SIGNALS, 1 << 30);
+    let mut queues = lean_at(Level::V0_6, 1 << 30);
     let duplicates = ["", "a"].map(|scope| {
         let items = vec![Content::with_options(1, &keyed(scope), Vec::new(), b"")];
         let name = Some(RequestName { client: "me".into(), number: 1 });
@@ -74,7 +74,7 @@ fn a_send_that_is_repeated_with_a_scope_counts_once() {
 
 #[test]
 fn a_search_by_key_finds_all_scopes_at_once_behind_a_backlog() {
-    let queues = &mut lean_at(Level::SIGNALS, 1 << 30);
+    let queues = &mut lean_at(Level::V0_6, 1 << 30);
     let mut ids = push_with(queues, "q", &[keyed("")]);
     assert_eq!(fail_each(queues, "q", Released::Dead, 9), 1);
     for _ in 0..30 {

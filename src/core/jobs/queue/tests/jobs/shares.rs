@@ -63,7 +63,7 @@ fn schedule(queues: &mut Queues, queue: &str, number: usize) -> Result<JobReply,
 
 #[test]
 fn a_prefix_that_fills_a_large_queue_and_many_small_ones_leaves_room_for_others() {
-    for (level, others_go_on) in [(Level::SNOOZE, false), (Level::HIGHEST, true)] {
+    for (level, others_go_on) in [(Level::V0_5, false), (Level::HIGHEST, true)] {
         let mut queues = lean_at(level, MEMORY);
         fill(&mut queues, "hog.large");
         assert!(

@@ -137,7 +137,7 @@ fn fire(queues: &mut Queues, at: u64) -> Vec<Item> {
 fn a_kept_key_skips_a_firing_only_while_its_job_lives() {
     let day = Some(86_400);
     for (keep_keys, key_window) in [(day, None), (None, day)] {
-        for (level, later) in [(Level::SNOOZE, 0), (Level::SIGNALS, 1)] {
+        for (level, later) in [(Level::V0_5, 0), (Level::V0_6, 1)] {
             let mut queues = with_keyed_schedule(level);
             let changes = SettingChanges { keep_keys, key_window, ..Default::default() };
             configure(&mut queues, "q", changes);
@@ -154,11 +154,11 @@ fn a_kept_key_skips_a_firing_only_while_its_job_lives() {
 fn a_firing_cancels_an_earlier_job_only_if_that_has_other_arguments_and_waits_for_other_code() {
     let other_code = "waits for a worker with other code: no such argument";
     for (level, body, error, is_cancelled) in [
-        (Level::SIGNALS, "old", other_code, true),
-        (Level::SIGNALS, &"long".repeat(99), other_code, true),
-        (Level::SIGNALS, "", other_code, false),
-        (Level::SIGNALS, "old", "rate limited", false),
-        (Level::SNOOZE, "old", other_code, false),
+        (Level::V0_6, "old", other_code, true),
+        (Level::V0_6, &"long".repeat(99), other_code, true),
+        (Level::V0_6, "", other_code, false),
+        (Level::V0_6, "old", "rate limited", false),
+        (Level::V0_5, "old", other_code, false),
     ] {
         let queues = &mut with_keyed_schedule(level);
         let options = ItemOptions { key: Some("k".into()), ..in_group("g") };

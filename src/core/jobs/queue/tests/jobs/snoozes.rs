@@ -10,7 +10,7 @@ use crate::model::types::Level;
 fn a_snoozed_job_keeps_its_only_attempt_and_holds_up_only_its_group() {
     for (options, order) in [(ItemOptions::default(), &[2, 1][..]), (in_group("g"), &[1])] {
         for (delay, ticks) in [(0, 0), (1, 2)] {
-            let mut queues = at(Level::SNOOZE);
+            let mut queues = at(Level::V0_5);
             configure(
                 &mut queues,
                 "q",
@@ -33,7 +33,7 @@ fn a_snoozed_job_keeps_its_only_attempt_and_holds_up_only_its_group() {
 #[test]
 fn the_longest_delay_survives_the_log_and_a_snapshot() {
     for kind in [Released::Snoozed, Released::Untried, |delay| Released::Failed(Some(delay))] {
-        let mut queues = at(Level::SNOOZE);
+        let mut queues = at(Level::V0_5);
         push(&mut queues, "q", &["a"]);
         let lease = receive(&mut queues, "q", 1, None)[0].lease;
         let logged = |delay| {

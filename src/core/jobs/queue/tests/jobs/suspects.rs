@@ -55,12 +55,12 @@ fn two_attempts_in_a_row_must_end_with_their_leases() {
         (&[CrashAfterLateRenewal, Crash], true),
         (&[Crash, CrashAfterLateRenewal], true),
     ] {
-        let item = after(Level::SNOOZE, attempts);
+        let item = after(Level::V0_5, attempts);
         assert_eq!(
             (item.suspect, item.last_error.as_deref()),
             (suspect, Some("lease ended")),
             "{attempts:?}"
         );
     }
-    assert!(!after(Level::RATES, &[Crash, Crash]).suspect);
+    assert!(!after(Level::V0_4, &[Crash, Crash]).suspect);
 }

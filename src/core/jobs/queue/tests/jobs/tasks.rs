@@ -142,7 +142,7 @@ fn jobs_of_release_0_4_are_not_counted_but_are_found() {
         call(plain, JobOp::Push { queue: "q".into(), items }).unwrap();
         assert_eq!(queues.size, plain.size);
 
-        internal(queues, InternalOp::Raise { level: Level::SNOOZE });
+        internal(queues, InternalOp::Raise { level: Level::V0_5 });
         send(queues, "q", "mail", length);
         assert_eq!(["", "mail"].map(|it| counts(queues, "q", it)[0]), [1, 1]);
         assert_eq!(found(queues, "q", "mail").0, [1, 2]);
@@ -161,7 +161,7 @@ fn a_send_over_sqs_counts_once_whichever_release_takes_its_tries() {
     };
     let (old, new) = (push(vec![]), push(vec![(SQS_TASK, "mail")]));
     assert_eq!([&old, &new].map(|it| queues.apply(it).duplicate), [false, true]);
-    internal(queues, InternalOp::Raise { level: Level::SNOOZE });
+    internal(queues, InternalOp::Raise { level: Level::V0_5 });
     assert!(queues.apply(&new).duplicate);
 }
 
@@ -212,7 +212,7 @@ fn a_task_costs_a_job_at_most_4_bytes_and_no_allocation() {
         };
         let (with, without) = (of("task", Level::HIGHEST), of("kind", Level::HIGHEST));
         println!("{length} bytes, delay {delay:?}: {with:?} against {without:?}");
-        let released = of("kind", Level::RATES);
+        let released = of("kind", Level::V0_4);
         assert!((0..3).all(|it| without[it] <= released[it]), "a job without a task pays nothing");
         let [bytes, allocations, counted] =
             [0, 1, 2].map(|it| with[it].saturating_sub(without[it]));

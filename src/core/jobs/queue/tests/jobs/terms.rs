@@ -92,7 +92,7 @@ fn one_time_names_and_clients_do_not_push_each_other_out() {
 
 #[test]
 fn a_try_is_known_by_its_leases_that_still_count_until_many_others_have_come() {
-    let queues = &mut lean_at(Level::SIGNALS, 1 << 30);
+    let queues = &mut lean_at(Level::V0_6, 1 << 30);
     let receive_as = |queues: &mut Queues, id, most| {
         let work = JobOp::Receive {
             queues: vec!["q".into()],
@@ -130,7 +130,7 @@ fn pass_on(queues: &mut Queues, items: Vec<Content>, exceeds_limits: bool) -> bo
 fn dead_jobs_refuse_a_send_but_hold_up_no_follow_up() {
     let by_items = SettingChanges { max_items: Some(2), ..Default::default() };
     let by_bytes = SettingChanges { max_bytes: Some(8), ..Default::default() };
-    for (level, fit) in [(Level::SNOOZE, 0), (Level::SIGNALS, 2)] {
+    for (level, fit) in [(Level::V0_5, 0), (Level::V0_6, 2)] {
         for limit in [&by_items, &by_bytes] {
             let queues = &mut lean_at(level, 1 << 30);
             configure(queues, "q", *limit);
@@ -150,7 +150,7 @@ fn dead_jobs_refuse_a_send_but_hold_up_no_follow_up() {
 
 #[test]
 fn workers_that_stop_can_exceed_a_limit_but_not_without_end() {
-    let queues = &mut lean_at(Level::SIGNALS, 1 << 30);
+    let queues = &mut lean_at(Level::V0_6, 1 << 30);
     configure(queues, "q", SettingChanges { max_items: Some(100), ..Default::default() });
     let mut fit =
         |exceeds| (0..12).filter(|_| pass_on(queues, vec![content(""); 100], exceeds)).count();
@@ -161,8 +161,8 @@ fn workers_that_stop_can_exceed_a_limit_but_not_without_end() {
 fn a_try_and_a_leeway_suit_only_their_calls() {
     use crate::model::operation::decode_operations;
     let level = |hex| Some(decode_operations(&crate::test_tools::unhex(hex)).ok()?[0].level());
-    assert_eq!(level("59 0101010101010101  09 01 0171 01 00"), Some(Level::SIGNALS));
-    assert_eq!(level("5a  15 01 07 00"), Some(Level::SIGNALS));
+    assert_eq!(level("59 0101010101010101  09 01 0171 01 00"), Some(Level::V0_6));
+    assert_eq!(level("5a  15 01 07 00"), Some(Level::V0_6));
     for hex in
         ["59 0000000000000000  09 01 0171 01 00", "59 0101010101010101  0a 01 07", "5a  0a 01 07"]
     {

@@ -43,7 +43,7 @@ fn the_operations_have_these_bytes_and_need_the_new_level() {
         (set("q", None, Some(6)), "13 0171 1006 00"),
     ] {
         let (operation, bytes) = (Operation::new(work, None), unhex(bytes));
-        assert_eq!((operation.level(), &encoded(&operation)), (Level::RATES, &bytes));
+        assert_eq!((operation.level(), &encoded(&operation)), (Level::V0_4, &bytes));
         assert!((1..bytes.len()).all(|end| decode_operations(&bytes[..end]).is_err()));
         assert_eq!(decode_operations(&bytes), Ok(vec![operation]));
     }

@@ -17,7 +17,7 @@ fn publication(topic: &str) -> Publication {
 
 #[test]
 fn an_earlier_version_is_gone_after_its_attempt_or_its_window() {
-    for (level, left) in [(Level::RATES, &[1, 2][..]), (Level::SNOOZE, &[2])] {
+    for (level, left) in [(Level::V0_4, &[1, 2][..]), (Level::V0_5, &[2])] {
         // Its lease runs or has ended, or it still waits when the window is over.
         for (leased, ticks, window) in [(1, 0, 0), (1, 2, 0), (0, 2, 1)] {
             let mut queues = at(level);
@@ -42,7 +42,7 @@ fn an_earlier_version_is_gone_after_its_attempt_or_its_window() {
 fn the_follow_up_of_an_outdated_version_does_not_replace_the_later_one() {
     // Job 1 runs, and has a follow-up in each queue. Job 2 can be a later version.
     for (level, is_outdated, left) in
-        [(Level::SIGNALS, true, 2), (Level::SIGNALS, false, 2), (Level::SNOOZE, true, 3)]
+        [(Level::V0_6, true, 2), (Level::V0_6, false, 2), (Level::V0_5, true, 3)]
     {
         let mut queues = at(level);
         push_with(&mut queues, "q", &[version("")]);
@@ -61,7 +61,7 @@ fn the_follow_up_of_an_outdated_version_does_not_replace_the_later_one() {
 
 #[test]
 fn no_event_and_no_moved_job_makes_a_follow_up_stale() {
-    let mut queues = at(Level::SIGNALS);
+    let mut queues = at(Level::V0_6);
     call(&mut queues, subscribe("q", "*", false)).unwrap();
     push_with(&mut queues, "q", &[version("")]);
     let acks = vec![receive(&mut queues, "q", 1, None)[0].lease];
@@ -77,7 +77,7 @@ fn no_event_and_no_moved_job_makes_a_follow_up_stale() {
 
 #[test]
 fn a_publisher_replaces_only_the_items_of_its_topic() {
-    for (level, left) in [(Level::RATES, &[1, 5][..]), (Level::SNOOZE, &[1, 2, 5, 6])] {
+    for (level, left) in [(Level::V0_4, &[1, 5][..]), (Level::V0_5, &[1, 2, 5, 6])] {
         let mut queues = at(level);
         call(&mut queues, subscribe("q", "*", false)).unwrap();
         push_with(&mut queues, "q", &[version("")]);
@@ -97,7 +97,7 @@ fn a_publisher_replaces_only_the_items_of_its_topic() {
 
 #[test]
 fn a_new_version_removes_dead_ones_also_from_the_dead_queue() {
-    for (level, stay) in [(Level::SNOOZE, 1), (Level::SIGNALS, 0)] {
+    for (level, stay) in [(Level::V0_5, 1), (Level::V0_6, 0)] {
         for lies_in in ["q", "failed"] {
             let mut queues = at(level);
             configure(&mut queues, lies_in, SettingChanges::default());
@@ -117,7 +117,7 @@ fn a_new_version_removes_dead_ones_also_from_the_dead_queue() {
 #[test]
 fn the_letters_of_other_queues_and_tasks_hide_no_earlier_version() {
     let scoped = |task: &str| ItemOptions { key_scope: Some(task.into()), ..version("") };
-    let mut queues = at(Level::SIGNALS);
+    let mut queues = at(Level::V0_6);
     configure(&mut queues, "failed", SettingChanges::default());
     let others = (0..300).map(|number| (format!("q{number}"), "mail".to_owned()));
     let tasks = (0..30).map(|number| ("q".to_owned(), format!("task{number}")));
@@ -142,9 +142,9 @@ fn a_key_that_a_version_took_skips_no_later_version() {
         SettingChanges { key_window: Some(9), ..plain },
     ] {
         for (level, replace, is_stored) in [
-            (Level::SIGNALS, Some(true), true),
-            (Level::SIGNALS, None, false),
-            (Level::SNOOZE, Some(true), false),
+            (Level::V0_6, Some(true), true),
+            (Level::V0_6, None, false),
+            (Level::V0_5, Some(true), false),
         ] {
             let mut queues = at(level);
             configure(&mut queues, "q", changes);

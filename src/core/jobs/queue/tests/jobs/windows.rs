@@ -53,7 +53,7 @@ fn the_oldest_keys_are_freed_in_steps() {
 
 #[test]
 fn a_subscription_gives_a_window_to_a_fifo_queue_that_it_creates() {
-    for (level, window) in [(Level::RATES, 0), (Level::SNOOZE, 300)] {
+    for (level, window) in [(Level::V0_4, 0), (Level::V0_5, 300)] {
         let mut queues = levels::at(level);
         configure(
             &mut queues,

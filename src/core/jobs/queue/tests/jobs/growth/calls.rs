@@ -47,7 +47,7 @@ impl Shape {
             max_per_period: some(13, 500),
             rate_period: Some(2),
             // One in an hour outlasts the run.
-            max_per_group: (level >= Level::SNOOZE && !self.has(61))
+            max_per_group: (level >= Level::V0_5 && !self.has(61))
                 .then_some([1, 1, 9_000, 0][(self.bits >> 62) as usize]),
             max_leased_per_group: some(14, 1),
             keep_keys: some(15, 50),
@@ -55,8 +55,8 @@ impl Shape {
             keep_dead: some(17, 20),
             max_age: some(18, 40),
             max_idle: some(19, 30),
-            burst: some(40, 400).filter(|_| level >= Level::SIGNALS),
-            group_burst: some(41, 8_000).filter(|_| level >= Level::SIGNALS),
+            burst: some(40, 400).filter(|_| level >= Level::V0_6),
+            group_burst: some(41, 8_000).filter(|_| level >= Level::V0_6),
             max_items: Some(if self.has(20) { 500 } else { 0 }),
             ..Default::default()
         }
@@ -68,7 +68,7 @@ impl Driver {
         let Shape { from_many, to_many, batch, .. } = self.shape;
         let (shape, queue, to) = (self.shape, self.queue(from_many), self.queue(to_many));
         // Further large queues compete for the reserve.
-        let rival = |name: Box<str>, bit| match self.queues.level() >= Level::SIGNALS
+        let rival = |name: Box<str>, bit| match self.queues.level() >= Level::V0_6
             && &*name == "0"
             && shape.has(bit)
         {
@@ -78,7 +78,7 @@ impl Driver {
         let (queue, to) = (rival(queue, 36), rival(to, 37));
         if shape.has(38)
             && shape.has(39)
-            && self.queues.level() >= Level::SIGNALS
+            && self.queues.level() >= Level::V0_6
             && self.counter.is_multiple_of(16)
         {
             let (holder, limit) =
@@ -129,7 +129,7 @@ impl Driver {
                 let texts = TextChanges {
                     dead_queue: Some(self.queue(true)),
                     annotations,
-                    as_override: shape.has(44) && self.queues.level() >= Level::SIGNALS,
+                    as_override: shape.has(44) && self.queues.level() >= Level::V0_6,
                     ..Default::default()
                 };
                 JobOp::Set { queue: to, changes: shape.settings(self.queues.level()), texts }
@@ -231,7 +231,7 @@ impl Driver {
             (JobOp::Push { queue, items: self.items(self.shape.batch) }, Vec::new());
         Operation::new(push.clone(), None).encode(&mut bytes);
         let (upload, length, check) =
-            (self.counter, bytes.len() as u64, check_of(&bytes, Level::WIDE));
+            (self.counter, bytes.len() as u64, check_of(&bytes, Level::V0_3));
         self.send(InternalOp::Piece { upload, bytes: bytes.into() });
         if !self.shape.has(24) {
             self.deliver(
@@ -294,7 +294,7 @@ impl Driver {
 
     fn failure(&mut self) -> (Released, Box<str>) {
         let delay = self.pick([0, 2]);
-        let later = if self.queues.level() < Level::SNOOZE {
+        let later = if self.queues.level() < Level::V0_5 {
             Released::Untried(delay)
         } else {
             Released::Snoozed(delay)
@@ -322,7 +322,7 @@ impl Driver {
 
     fn item(&mut self) -> Content {
         self.counter += 1;
-        let (shape, is_new) = (self.shape, self.queues.level() >= Level::SIGNALS);
+        let (shape, is_new) = (self.shape, self.queues.level() >= Level::V0_6);
         let text = name(
             if shape.has(0) { self.counter % 50 } else { self.counter },
             if shape.has(1) { 100 } else { 16 },

@@ -93,7 +93,7 @@ impl Driver {
     /// Does what a replica does with an operation. `work` is the call that it is, or completes.
     fn deliver(&mut self, operation: &Operation, work: Option<&JobOp>) -> Option<JobReply> {
         let queues = &mut self.queues;
-        if self.has_small_disk && queues.level() >= Level::SNOOZE {
+        if self.has_small_disk && queues.level() >= Level::V0_5 {
             // Only the disk limit protects the disk here, as if the reserve were always noticed too late.
             let memory = queues.limit_for(SNAPSHOT + queues.uploads.bytes());
             internal(queues, InternalOp::DiskLimit { memory });
@@ -170,7 +170,7 @@ fn work_off(queues: &mut Queues) {
     };
     for queue in &left {
         if queues.named(&Name::from(&**queue)).unwrap().is_in_use() {
-            let clear = SettingSet::named("*").filter(|_| queues.level() >= Level::SIGNALS);
+            let clear = SettingSet::named("*").filter(|_| queues.level() >= Level::V0_6);
             set_texts(
                 queues,
                 queue,
@@ -258,7 +258,7 @@ fn the_driver_finds_how_commits_and_errors_outgrew_release_0_4() {
         [Passed::Memory(Some(discriminant(&commit))), Passed::Disk(Some(discriminant(&release)))];
     for (first, fault) in (0..).zip(faults) {
         let finds =
-            |seed: &u64| Driver::run(*seed, Level::RATES, false).passed.as_ref() == Some(&fault);
+            |seed: &u64| Driver::run(*seed, Level::V0_4, false).passed.as_ref() == Some(&fault);
         let seed = (first..100)
             .step_by(2)
             .find(finds)
