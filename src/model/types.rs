@@ -35,14 +35,26 @@ impl Level {
     pub const V0_5: Self = Self(4);
     /// Release 0.6.0.
     pub const V0_6: Self = Self(5);
-    /// That of the previous release: the oldest one that can run beside this program.
-    pub const PREVIOUS: Self = Self::V0_5;
+    /// Release 0.7.0.
+    pub const V0_7: Self = Self(6);
+    /// That of the previous release: the oldest one that is served. Lower ones are only replayed.
+    pub const PREVIOUS: Self = Self::V0_6;
     /// The highest level that this program knows.
-    pub const HIGHEST: Self = Self::V0_6;
+    pub const HIGHEST: Self = Self::V0_7;
 
-    /// The release that brought it, such as `0.5.0`.
+    /// The release that brought it, such as `0.7.0`.
     pub(crate) fn release(self) -> String {
         format!("0.{}.0", u16::from(self.0) + 1)
+    }
+
+    /// The level of a release such as `0.7.1`, which can be above [`Self::HIGHEST`]. None if the text is no release.
+    pub(crate) fn of_release(release: &str) -> Option<Self> {
+        let numbers: Result<Vec<u32>, _> = release.split('.').map(str::parse).collect();
+        match numbers.ok()?[..] {
+            [0, minor, _] => Some(Self(minor.checked_sub(1)?.try_into().unwrap_or(u8::MAX))),
+            [_, _, _] => Some(Self(u8::MAX)),
+            _ => None,
+        }
     }
 }
 

@@ -16,9 +16,6 @@ func (c Client) Status(ctx context.Context, request StatusRequest) (*StatusRespo
 
 // Adds items to a queue, all or none. Creates the queue if there is none.
 //
-// A replica of release 0.2.0 ignores the options of an item, such as delay and key. While one can be called, use Commit
-// for items with options: that release refuses it.
-//
 // Errors: RESOURCE_EXHAUSTED (reasons QUEUE_AT_LIMIT, QUEUES_FULL, ITEMS_FULL, STORAGE_FULL), UNAVAILABLE (reason
 // CLOCKS_DIFFER), NOT_FOUND (reason QUEUE_NOT_FOUND) with must_exist, and those of every call.
 func (c Client) Push(ctx context.Context, request PushRequest) (*PushResponse, error) {
@@ -101,7 +98,8 @@ func (c Client) Save(ctx context.Context, request SaveRequest) (*SaveResponse, e
 	return invoke[SaveResponse](ctx, c, call)
 }
 
-// Lists the results that a job's children have returned, by arrival. Changes nothing.
+// Lists the results that a job's children have returned, by arrival. Changes nothing. A child's result needs the permission
+// `read` or `work` on that child's queue. Without it the call gets PERMISSION_DENIED, and the results stay.
 //
 // Errors: ABORTED (reason LEASE_LOST), NOT_FOUND (reasons QUEUE_NOT_FOUND, ITEM_NOT_FOUND), and those of every call.
 func (c Client) ListResults(ctx context.Context, request ListResultsRequest) (*ListResultsResponse, error) {
@@ -313,6 +311,15 @@ func (c Client) ListSubscriptions(ctx context.Context, request ListSubscriptions
 	return invoke[ListSubscriptionsResponse](ctx, c, call)
 }
 
+// Succeeds if the cluster has finished its upgrade to a release. A library calls it once, before its first other call.
+// It needs no permission. The replica answers from its own state, and writes nothing.
+//
+// Errors: FAILED_PRECONDITION (reason UPGRADE_UNDER_WAY), UNIMPLEMENTED if the replica is older, and those of every call.
+func (c Client) CheckRelease(ctx context.Context, request CheckReleaseRequest) (*CheckReleaseResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/CheckRelease", Request: &request, Repeatable: true}
+	return invoke[CheckReleaseResponse](ctx, c, call)
+}
+
 // The request of Status.
 type StatusRequest struct {
 }
@@ -366,7 +373,7 @@ type StatusResponse struct {
 	Security *Security `wire:"20"`
 	// How full it is. Replicas that keep all bodies in memory do not set it.
 	Usage *Usage `wire:"21"`
-	// The list of replicas, as far as it knows. Replicas before 0.3.0 do not set it, nor does one that waits to be added.
+	// The list of replicas, as far as it knows. A replica that waits to be added does not set it.
 	Configuration *Configuration `wire:"22"`
 	// Whether the replicas have the same state, as far as it knows.
 	Comparison *Comparison `wire:"23"`
@@ -413,7 +420,7 @@ type Peer struct {
 	// How long a datagram to it and back takes, in microseconds.
 	RoundTripUs uint64 `wire:"7"`
 	// How far its wall clock is ahead of this replica's, in milliseconds; negative if it is behind. Not set while it is not
-	// heard, or if one of the two runs a version before 0.3.0.
+	// heard.
 	ClockOffsetMs *int64 `wire:"8,zigzag"`
 	// The largest datagram that this replica sends to it, in bytes. Set only while the network drops datagrams of
 	// --max-datagram on that path.
@@ -480,8 +487,7 @@ type Usage struct {
 	CheckPercent *uint32 `wire:"16"`
 	// How many bodies it has found damaged since it started.
 	DamagedBodies uint64 `wire:"17"`
-	// Whether it refuses pushes, at least to large queues, because no majority has room on its disks. Replicas before 0.4.0 do
-	// not set it, nor the next two fields.
+	// Whether it refuses pushes, at least to large queues, because no majority has room on its disks.
 	DisksRefusePushes *bool `wire:"18"`
 	// Which queue takes the most of `items_memory_bytes`.
 	MemoryHolder *Holder `wire:"19"`
@@ -615,7 +621,7 @@ type Standing struct {
 
 // How far an upgrade is, as one replica knows it.
 type Upgrade struct {
-	// The release whose features and file format the cluster uses, such as `0.5.0`. Empty while the replica has no state yet.
+	// The release whose features and file format the cluster uses, such as `0.7.0`. Empty while the replica has no state yet.
 	ActiveVersion string `wire:"1"`
 	// The same once the upgrade has finished.
 	TargetVersion string `wire:"2"`
@@ -647,10 +653,8 @@ type NewItem struct {
 	Body []byte `wire:"1"`
 	// The body as text, instead of body. Its UTF-8 is stored as the body.
 	//
-	// A replica of release 0.3.0 ignores it in protobuf, and stores an empty body. Use body while one can be called.
 	Text string `wire:"9"`
 	// For the worker, such as a content type or a trace id: at most 16. Headers and body can have 1 MiB and 4 KiB together.
-	// Until all replicas run 0.4.0, the headers can have 4,096 bytes in all.
 	Headers map[string]string `wire:"2"`
 	// Up to 100 bytes, such as a customer. Groups take turns. By default a group runs one item at a time, in order.
 	Group string `wire:"3"`
@@ -668,12 +672,11 @@ type NewItem struct {
 	// stored. One that runs can finish, but gets no further attempt. A published item replaces only those of its topic. It
 	// needs a key.
 	Replace bool `wire:"10"`
-	// Up to 100 bytes, such as the job's task or topic. Jobs of two different scopes neither skip nor replace each other. A job
-	// without a scope shares its key with all of them, as does a key that it has left behind. It needs a key. Until all replicas
-	// run 0.6.0, it is dropped.
+	// Whose key it is: up to 100 bytes. Jobs of two different scopes neither skip nor replace each other. If it is not set, it is
+	// the job's topic, or else its header `task`. A job with none of these shares its key with all scopes. It needs a key.
 	KeyScope string `wire:"11"`
 	// It is removed this long after its push, unless a worker has it then: 1 s to 366 days. Not together with ttl. The queue's
-	// Policy.max_age holds too. Until all replicas run 0.6.0, only that one does.
+	// Policy.max_age holds too.
 	MaxAge *time.Duration `wire:"12"`
 }
 
@@ -743,7 +746,7 @@ type CommitRequest struct {
 	// job that has no parent, or no longer has one, is discarded.
 	Results []NewResult `wire:"5"`
 	// With acks, for a worker that is stopping and cannot wait: a queue takes the items up to 1,000 above its max_items,
-	// and 16 MiB above its max_bytes. It has no effect until all replicas run 0.6.0.
+	// and 16 MiB above its max_bytes.
 	ExceedLimits bool `wire:"6"`
 }
 
@@ -756,7 +759,7 @@ type Batch struct {
 	// Publishes the items instead, as PublishRequest says. Batches for topics are stored after those for queues.
 	//
 	// With a queue as well, it is a batch for that queue, whose items have this topic. No other queue gets them. That needs
-	// the permissions push and publish, and a replica of release 0.6.0. Releases 0.4.0 and 0.5.0 refuse it.
+	// the permissions push and publish.
 	Topic string `wire:"3"`
 	// Only in a Commit that acks one job, a child: the items become children of the same parent. They count before the ack
 	// does. The parent must allow it: see SaveRequest.allow_siblings. Not with a topic.
@@ -827,7 +830,7 @@ type ReceiveResponse struct {
 	Sequence uint64 `wire:"2"`
 	// The leases among the acks that no longer count. If this call is a retry, its first try may have acked them.
 	Lost []uint64 `wire:"3"`
-	// Whether the acks were executed. If not, call Ack: some replica is still of release 0.2.0.
+	// True if the call had acks.
 	AcksDone bool `wire:"4"`
 }
 
@@ -1123,8 +1126,7 @@ type ReleaseRequest struct {
 	// What went wrong. It is kept as the items' last_error, its first 1,000 bytes.
 	Error string `wire:"2"`
 	// When the next attempt may begin: up to 366 days from now. If not set, as the queue's Policy says; for untried items at
-	// once. It is exact to 100 ms while the replicas' clocks agree. Otherwise, and until all replicas run 0.6.0, it is rounded
-	// up to seconds. Until all replicas run 0.5.0, the limit is 12 h.
+	// once. It is exact to 100 ms while the replicas' clocks agree. Otherwise it is rounded up to seconds.
 	Delay *time.Duration `wire:"3"`
 	// The job was not begun: this does not count as an attempt, and the items get their old place in the queue.
 	Untried bool `wire:"4"`
@@ -1136,7 +1138,7 @@ type ReleaseRequest struct {
 	// One that was released before stays as it is, and is not lost. The answer then has ids as lost.
 	IDs []uint64 `wire:"7"`
 	// With untried: the job itself asks to run later. After the delay it joins the end of the queue, so it holds up no
-	// other job. In a group it keeps its place. Until all replicas run 0.5.0, every job keeps its place.
+	// other job. In a group it keeps its place.
 	Snooze bool `wire:"8"`
 	// With untried, and without snooze: this delivery ran none of the jobs' work. So it does not count against a rate either.
 	// With a delay, in a queue whose rate has a burst, a job without a group then joins the end.
@@ -1378,8 +1380,7 @@ type SetQueueRequest struct {
 	// The max attempts of tasks: up to 1,000,000, or 0 to remove one. The others stay. A queue can have 200, for names of up to
 	// 89 bytes. For its task's jobs, it replaces the queue's default of 20. A max_attempts that was set still caps it.
 	TaskAttempts map[string]uint32 `wire:"13"`
-	// Makes max_attempts the default again, as if nobody had set it: see Queue.default_attempts. Give max_attempts as 20 too, for
-	// replicas of an older release, or leave it out.
+	// Makes max_attempts the default again, as if nobody had set it: see Queue.default_attempts.
 	DefaultAttempts bool `wire:"14"`
 }
 
@@ -1387,7 +1388,7 @@ type SetQueueRequest struct {
 // Unless a field says otherwise, 0 turns it off and is the default. Durations are rounded up to seconds.
 type Policy struct {
 	// The most items, in all states. Pushes beyond it are refused with QUEUE_AT_LIMIT. Lowering it removes nothing.
-	// From 0.6.0 on, dead items do not count for a Commit with acks, or for a Save. And a parent without live children can
+	// Dead items do not count for a Commit with acks, or for a Save. And a parent without live children can
 	// start one child in its own queue, even if that is full.
 	MaxItems *uint64 `wire:"1"`
 	// The same for Queue.bytes.
@@ -1431,9 +1432,6 @@ type Policy struct {
 	RatePerGroup *Rate `wire:"15"`
 	// Whether a job that wakes from a wait is exempt from rate_per_group. A response has it only if it is true.
 	ExemptWakes *bool `wire:"16"`
-	// Whether only a caller with `read` on this queue can start children in it, and so get their results. A response has it only
-	// if it is true.
-	PrivateResults *bool `wire:"17"`
 	// Whether the job history keeps the first 200 bytes of each finished job's body. A response has it only if it is true.
 	KeepArguments *bool `wire:"18"`
 }
@@ -1733,7 +1731,7 @@ const (
 	// The same, and delayed items become ready at once. Those keep their count of attempts.
 	ActionRetryNow Action = 2
 	// Items become dead, with the error "cancelled". Their leases no longer count. An integer of QPush can be cancelled only
-	// once it was handed out. From 0.6.0 on, a dead item that has failed gets that word before its error, and no second handler.
+	// once it was handed out. A dead item that has failed gets that word before its error, and no second handler.
 	ActionCancel Action = 3
 	// Items are removed.
 	ActionRemove Action = 4
@@ -1852,7 +1850,7 @@ type MoveItemsRequest struct {
 	PageSize int32 `wire:"3"`
 	// The next_page_token of the page before; empty for the first page.
 	PageToken string `wire:"4"`
-	// Whether delayed items move too. They keep the time until which they wait. Until all replicas run 0.5.0, they stay.
+	// Whether delayed items move too. They keep the time until which they wait.
 	WithDelayed bool `wire:"5"`
 }
 
@@ -1905,7 +1903,7 @@ type Schedule struct {
 	Name string `wire:"2"`
 	// Minute, hour, day of month, month and day of week, such as "30 2 * * MON-FRI": up to 200 bytes. Other spellings, such
 	// as "@daily" or a leading "CRON_TZ=", are rewritten: responses have five fields and time_zone. An interval, such as
-	// "@every 10s", stays one. It needs all replicas to run 0.6.0. docs/reference/jobs.md has the rules.
+	// "@every 10s", stays one. docs/reference/jobs.md has the rules.
 	Cron string `wire:"3"`
 	// A name of the IANA database, such as "Europe/Berlin"; UTC if empty.
 	TimeZone string `wire:"4"`
@@ -2027,4 +2025,14 @@ type ListSubscriptionsResponse struct {
 	NextPageToken string `wire:"2"`
 	// The call's place in the order of all calls, from 1.
 	Sequence uint64 `wire:"3"`
+}
+
+// The request of CheckRelease.
+type CheckReleaseRequest struct {
+	// The release that the caller needs, such as "0.7.0". Its third number does not count.
+	Release string `wire:"1"`
+}
+
+// The response of CheckRelease.
+type CheckReleaseResponse struct {
 }

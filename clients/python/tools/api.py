@@ -1,13 +1,9 @@
 """The calls and fields of proto/ with their options, for the generators of all languages."""
 
-from collections import Counter
 from collections.abc import Iterator
 from typing import Any
 
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
-
-# How many fields each release brought. A new field that lacks `since` changes one of these.
-RELEASED_FIELDS = {"0.1.0": 62, "0.2.0": 88, "0.3.0": 208, "0.4.0": 190, "0.5.0": 175, "0.6.0": 133}
 
 
 def calls(descriptors: bytes) -> list[Any]:
@@ -17,10 +13,8 @@ def calls(descriptors: bytes) -> list[Any]:
     files = [pool.AddSerializedFile(proto.SerializeToString()) for proto in protos]
     found = [call for file in files for service in file.services_by_name.values() for call in service.methods]
     for call in found:
-        for name in ("call_since", "repeat"):
-            if not option(call, name):
-                raise SystemExit(f"proto/: the call {call.name} needs the option {name}")
-    _check_releases(found)
+        if not option(call, "repeat"):
+            raise SystemExit(f"proto/: the call {call.name} needs the option repeat")
     return found
 
 
@@ -31,10 +25,6 @@ def option(of: Any, name: str) -> Any:
     options: Any = message_factory.GetMessageClass(extension.containing_type)
     value = options.FromString(of.GetOptions().SerializeToString()).Extensions[extension] or None
     return extension.enum_type.values_by_number[value].name if value and extension.enum_type else value
-
-
-def version(release: str) -> tuple[int, ...]:
-    return tuple(map(int, release.split(".")))
 
 
 def inner(field: Any) -> Any:
@@ -59,28 +49,3 @@ def overrides(call: Any) -> Iterator[tuple[str, int | None, str]]:
         for value in field.enum_type.values if field.enum_type else ():
             if repeat := option(value, "repeat_if_chosen"):
                 yield field.name, value.number, repeat
-
-
-def ignorable(message: Any, known: str) -> dict[str, Any]:
-    """The fields that the release `known` silently ignores. Each has its release, or the same for its message."""
-    found: dict[str, Any] = {}
-    for field in message.fields:
-        since = option(field, "since")
-        if since and version(since) > version(known) and not option(field, "if_unknown"):
-            found[field.name] = since
-        elif inner(field) and (within := ignorable(inner(field), known)):
-            found[field.name] = within
-    return found
-
-
-def _check_releases(found: list[Any]) -> None:
-    first: dict[str, str] = {}
-    for call in found:
-        for path in (*paths(call.input_type), *paths(call.output_type)):
-            since = max((option(field, "since") or "0" for field in path), key=version)
-            since = max(since, option(call, "call_since"), key=version)
-            first[path[-1].full_name] = min(since, first.get(path[-1].full_name, since), key=version)
-    counts = Counter(first.values())
-    for release, count in RELEASED_FIELDS.items():
-        if counts[release] != count:
-            raise SystemExit(f"proto/: {release} had {count} new fields, not {counts[release]}: check the option since")

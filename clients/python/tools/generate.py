@@ -70,8 +70,7 @@ def _table(calls: list[Any]) -> str:
     rows = ""
     for call in calls:
         if call.containing_service.file.name in OF_PACKAGE:
-            since = api.option(call, "call_since")
-            row = (since, api.option(call, "repeat"), list(api.overrides(call)), api.ignorable(call.input_type, since))
+            row = (api.option(call, "repeat"), list(api.overrides(call)))
             rows += f"    {call.name!r}: Call{row!r},\n"
     return f"from .call import Call\n\nCALLS = {{\n{rows}}}\n"
 

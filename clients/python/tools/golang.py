@@ -6,8 +6,6 @@ from typing import Any
 import api
 from google.protobuf import descriptor_pb2
 
-# The first release whose gRPC port speaks Connect.
-OLDEST = "0.5.0"
 _Field = descriptor_pb2.FieldDescriptorProto
 _SCALARS = {
     _Field.TYPE_BOOL: "bool",
@@ -72,8 +70,6 @@ def _name(name: str) -> str:
 
 
 def _method(call: Any, notes: dict[str, str]) -> str:
-    if fields := api.ignorable(call.input_type, max(OLDEST, api.option(call, "call_since"), key=api.version)):
-        raise SystemExit(f"clients/go needs a check of the replica's release: {OLDEST} would ignore {fields}")
     request, response = _name(call.input_type.name), _name(call.output_type.name)
     # The client names every request that can have a name.
     repeatable = str(api.option(call, "repeat") != "REPEAT_UNSAFE").lower()

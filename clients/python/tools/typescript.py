@@ -89,8 +89,6 @@ def _interface(message: Any, *, is_input: bool) -> str:
             text = _name(field.message_type, is_input)
         if form == "list":
             text = f"({text})[]" if "|" in text else f"{text}[]"
-        # Users' tests make responses too, so a released message cannot gain a required field.
-        is_later = api.version(api.option(field, "since") or "0") > api.version("0.5.0")
-        is_optional = is_input or is_later or (form == "optional" and not api.option(field, "always_set"))
+        is_optional = is_input or (form == "optional" and not api.option(field, "always_set"))
         members += f"  {field.json_name}{'?' if is_optional else ''}: {text};\n"
     return f"\nexport interface {_name(message, is_input)} {{\n{members}}}\n"

@@ -395,8 +395,6 @@ struct PolicyRecord<'a> {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     exempt_wakes: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
-    private_results: bool,
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
     keep_arguments: bool,
 }
 
@@ -433,7 +431,6 @@ impl<'a> PolicyRecord<'a> {
             key_window_ms: policy.key_window.as_millis(),
             dead_queue,
             exempt_wakes: policy.exempt_wakes,
-            private_results: policy.private_results,
             keep_arguments: policy.keep_arguments,
         }
     }

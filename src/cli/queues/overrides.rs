@@ -50,7 +50,6 @@ const SETTINGS: [(&str, Show); 21] = [
     ("rate", |it| rate(Rate::of(&it.policy))),
     ("rate_per_group", |it| rate(Rate::of_groups(&it.policy))),
     ("exempt_wakes", |it| switch(it.policy.exempt_wakes)),
-    ("private_results", |it| switch(it.policy.private_results)),
     ("keep_arguments", |it| switch(it.policy.keep_arguments)),
     ("retry_delay", |it| time(it.policy.retry_delay)),
     ("max_retry_delay", |it| time(it.policy.max_retry_delay)),

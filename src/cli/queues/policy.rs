@@ -55,14 +55,6 @@ pub(super) struct PolicyArguments {
     #[arg(long, conflicts_with = "exempt_wakes")]
     no_exempt_wakes: bool,
 
-    /// Only callers with the permission `read` or `work` here can start children in this queue, and so get their results
-    #[arg(long)]
-    private_results: bool,
-
-    /// Turn --private-results off
-    #[arg(long, conflicts_with = "private_results")]
-    no_private_results: bool,
-
     /// Keep the first 200 bytes of each finished job's body in the job history
     #[arg(long)]
     keep_arguments: bool,
@@ -150,8 +142,6 @@ impl PolicyArguments {
         let switch = |on: bool, off: bool| (on || off).then_some(on).into_iter();
         let update =
             switch(self.exempt_wakes, self.no_exempt_wakes).fold(update, QueueUpdate::exempt_wakes);
-        let update = switch(self.private_results, self.no_private_results)
-            .fold(update, QueueUpdate::private_results);
         let update = switch(self.keep_arguments, self.no_keep_arguments)
             .fold(update, QueueUpdate::keep_arguments);
         let jitter = switch(self.retry_jitter, self.no_retry_jitter);
@@ -212,7 +202,6 @@ pub(super) fn phrases(queue: &QueueInfo) -> Vec<String> {
         Rate::of(policy).map(|rate| format!("rate {rate}")),
         Rate::of_groups(policy).map(|rate| format!("rate {rate} per group")),
         policy.exempt_wakes.then(|| "wakes exempt".to_owned()),
-        policy.private_results.then(|| "private results".to_owned()),
         policy.keep_arguments.then(|| "arguments kept".to_owned()),
         (!are_usual || policy.retry_jitter)
             .then(|| format!("retries after {first}{growth}{jitter}")),

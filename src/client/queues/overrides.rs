@@ -81,7 +81,7 @@ impl QueueUpdate {
             };
         }
         let of_policy = named!(policy: max_items max_bytes max_leased max_leased_per_group rate rate_per_group retry_delay
-            max_retry_delay retry_jitter keep_keys key_window keep_dead max_age max_idle dead_queue exempt_wakes private_results
+            max_retry_delay retry_jitter keep_keys key_window keep_dead max_age max_idle dead_queue exempt_wakes
             keep_arguments);
         let hourly = policy.max_per_hour.map(|_| "rate");
         named!(request: paused lease_duration max_attempts).chain(of_policy).chain(hourly).collect()

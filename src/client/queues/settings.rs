@@ -164,12 +164,6 @@ impl QueueUpdate {
         self.policy(|policy| policy.exempt_wakes = Some(exempt))
     }
 
-    /// Whether only a caller with `read` on this queue can start children in it, and so get their results.
-    #[must_use]
-    pub fn private_results(self, private: bool) -> Self {
-        self.policy(|policy| policy.private_results = Some(private))
-    }
-
     /// Whether the job history keeps the first 200 bytes of each finished job's body.
     #[must_use]
     pub fn keep_arguments(self, keep: bool) -> Self {
@@ -249,7 +243,6 @@ pub(super) fn lacks_part_of(queue: &proto::Queue, asked: &proto::SetQueueRequest
         [policy.rate, policy.rate_per_group].iter().flatten().any(|it| it.count > 0 && it.burst > 0)
     };
     lacks(proto::Policy::exempt_wakes)
-        || lacks(proto::Policy::private_results)
         || lacks(proto::Policy::keep_arguments)
         || lacks(has_burst)
         || asked.as_override && !QueueUpdate(asked.clone()).settings().is_empty()
@@ -303,8 +296,6 @@ pub struct Policy {
     pub key_window: Duration,
     /// Whether a job that wakes from a wait is exempt from [`Self::rate_per_group`].
     pub exempt_wakes: bool,
-    /// Whether a caller needs `read` to start children in the queue.
-    pub private_results: bool,
     /// Whether the job history keeps the start of each finished job's body.
     pub keep_arguments: bool,
 }
@@ -343,7 +334,6 @@ impl From<proto::Policy> for Policy {
             max_idle: length(policy.max_idle),
             key_window: length(policy.key_window),
             exempt_wakes: policy.exempt_wakes(),
-            private_results: policy.private_results(),
             keep_arguments: policy.keep_arguments(),
         }
     }

@@ -8,6 +8,7 @@
 //! | 5 | 0.4.0 | operations and states of level 3 |
 //! | 6 | 0.5.0 | operations and states of level 4 |
 //! | 7 | 0.6.0 | operations and states of level 5 |
+//! | 8 | 0.7.0 | operations and states of level 6 |
 
 use std::path::Path;
 
@@ -18,7 +19,7 @@ use crate::model::types::Level;
 /// a file's framing, a record, an operation or a part of the state. An older program refuses a newer format and leaves it
 /// unchanged. The layouts of a segment's header, a snapshot's header and the incarnation file never change, including their
 /// checksums, so that every version can recognise the format.
-pub(super) const FORMAT: u8 = 7;
+pub(super) const FORMAT: u8 = 8;
 
 /// The format of a new directory, and the last one with SHA-256 as the checksum of records. The incarnation file always
 /// keeps it, since each release looks at every segment's header before it changes anything.
@@ -32,6 +33,7 @@ pub(super) fn format_for(level: Level) -> u8 {
         Level::V0_3 => 4,
         Level::V0_4 => 5,
         Level::V0_5 => 6,
+        Level::V0_6 => 7,
         _ => FORMAT,
     }
 }

@@ -1,7 +1,7 @@
 // Generated from proto/ by clients/python/tools/generate.py. Do not edit.
 
 declare namespace Queues {
-  interface Responses { Push: PushResponse; Publish: PublishResponse; Commit: CommitResponse; Receive: ReceiveResponse; Ack: AckResponse; Renew: RenewResponse; CheckLeases: CheckLeasesResponse; Release: ReleaseResponse; AddTracebacks: AddTracebacksResponse; Save: SaveResponse; ListResults: ListResultsResponse; SendSignal: SendSignalResponse; ChangeFlow: ChangeFlowResponse; SetQueue: SetQueueResponse; GetQueue: GetQueueResponse; DeleteQueue: DeleteQueueResponse; ListQueues: ListQueuesResponse; ListItems: ListItemsResponse; GetItem: GetItemResponse; FindItems: FindItemsResponse; ChangeItems: ChangeItemsResponse; GetKey: GetKeyResponse; FreeKey: FreeKeyResponse; RemoveItems: RemoveItemsResponse; RetryItems: RetryItemsResponse; MoveItems: MoveItemsResponse; MoveItemsById: MoveItemsByIdResponse; SetSchedule: SetScheduleResponse; DeleteSchedule: DeleteScheduleResponse; ListSchedules: ListSchedulesResponse; Subscribe: SubscribeResponse; Unsubscribe: UnsubscribeResponse; ListSubscriptions: ListSubscriptionsResponse }
+  interface Responses { Push: PushResponse; Publish: PublishResponse; Commit: CommitResponse; Receive: ReceiveResponse; Ack: AckResponse; Renew: RenewResponse; CheckLeases: CheckLeasesResponse; Release: ReleaseResponse; AddTracebacks: AddTracebacksResponse; Save: SaveResponse; ListResults: ListResultsResponse; SendSignal: SendSignalResponse; ChangeFlow: ChangeFlowResponse; SetQueue: SetQueueResponse; GetQueue: GetQueueResponse; DeleteQueue: DeleteQueueResponse; ListQueues: ListQueuesResponse; ListItems: ListItemsResponse; GetItem: GetItemResponse; FindItems: FindItemsResponse; ChangeItems: ChangeItemsResponse; GetKey: GetKeyResponse; FreeKey: FreeKeyResponse; RemoveItems: RemoveItemsResponse; RetryItems: RetryItemsResponse; MoveItems: MoveItemsResponse; MoveItemsById: MoveItemsByIdResponse; SetSchedule: SetScheduleResponse; DeleteSchedule: DeleteScheduleResponse; ListSchedules: ListSchedulesResponse; Subscribe: SubscribeResponse; Unsubscribe: UnsubscribeResponse; ListSubscriptions: ListSubscriptionsResponse; CheckRelease: CheckReleaseResponse }
   interface PushResponse { ids: [string, ...string[]]; sequence?: string; duplicate?: boolean }
   interface PublishResponse { stored?: number; sequence?: string; duplicate?: boolean; dropped?: number }
   interface CommitResponse { skipped?: number; duplicate?: boolean; sequence?: string; ids?: string[]; stored?: number; dropped?: number }
@@ -27,7 +27,7 @@ declare namespace Queues {
   interface ChangeFlowResponse { jobs?: string; descendants?: string; unreached?: string; gone?: string; nextPageToken?: string; sequence?: string; skipped?: string }
   interface SetQueueResponse { queue: Queue; sequence?: string }
   interface Queue { name: string; queueId?: string; paused?: boolean; leaseDuration?: string; maxAttempts?: number; ready?: string; leased?: string; delayed?: string; dead?: string; policy?: Policy; bytes?: string; annotations?: Record<string, string>; children?: string; waitingParents?: string; waitingForSignals?: string; onFailure?: string[]; overrides?: Overrides; taskAttempts?: Record<string, number>; defaultAttempts?: boolean }
-  interface Policy { maxItems?: string; maxBytes?: string; maxLeased?: number; maxPerHour?: number; maxLeasedPerGroup?: number; retryDelay?: string; maxRetryDelay?: string; retryJitter?: boolean; keepKeys?: string; keepDead?: string; rate?: Rate; maxAge?: string; maxIdle?: string; keyWindow?: string; deadQueue?: string; ratePerGroup?: Rate; exemptWakes?: boolean; privateResults?: boolean; keepArguments?: boolean }
+  interface Policy { maxItems?: string; maxBytes?: string; maxLeased?: number; maxPerHour?: number; maxLeasedPerGroup?: number; retryDelay?: string; maxRetryDelay?: string; retryJitter?: boolean; keepKeys?: string; keepDead?: string; rate?: Rate; maxAge?: string; maxIdle?: string; keyWindow?: string; deadQueue?: string; ratePerGroup?: Rate; exemptWakes?: boolean; keepArguments?: boolean }
   interface Rate { count: number; period: string; burst?: number }
   interface Overrides { settings?: string[]; paused?: boolean; leaseDuration?: string; maxAttempts?: number; policy?: Policy }
   interface GetQueueResponse { queue: Queue; sequence?: string }
@@ -53,6 +53,7 @@ declare namespace Queues {
   interface UnsubscribeResponse { removed?: boolean; sequence?: string }
   interface ListSubscriptionsResponse { subscriptions?: Subscription[]; nextPageToken?: string; sequence?: string }
   interface Subscription { queue?: string; pattern: string; lossy?: boolean }
+  interface CheckReleaseResponse {  }
 }
 
 declare namespace Monitor {

@@ -122,6 +122,9 @@ fn row(path: &str, Target { label, queue_id, lease, item }: Target) -> (&'static
         "Queues/FreeKey" => row!("manage", Name, FreeKeyRequest { queue, key }),
         // What it tells to whom is tested in `incidents`.
         "Queues/CheckLeases" => row!("known", Nothing, CheckLeasesRequest { leases }),
+        "Queues/CheckRelease" => {
+            row!("known", Nothing, CheckReleaseRequest { release: "0.7.0".into() })
+        }
         "Queues/SetSchedule" => row!("manage and push", Name, SetScheduleRequest { schedule }),
         "Queues/DeleteSchedule" => row!("manage", Name, DeleteScheduleRequest { queue, name }),
         "Queues/ListSchedules" => row!("read", Name, ListSchedulesRequest { queue }),

@@ -382,8 +382,6 @@ class QueueSettings(TypedDict, total=False):
     """The same limit for each group. Jobs without a group are exempt. A count of 0 turns it off."""
     exempt_wakes: bool
     """A job that wakes from a wait does not count against `rate_per_group`."""
-    private_results: bool
-    """Only a caller with the permission `read` on this queue can start children in it, and so get their results."""
     max_leased_per_group: int
     """1 in a new queue, which keeps each group in order."""
     retry_delay: Seconds
@@ -428,7 +426,6 @@ class Policy:
     key_window: float = 0
     dead_queue: str = ""
     exempt_wakes: bool = False
-    private_results: bool = False
     keep_arguments: bool = False
 
 

@@ -36,6 +36,7 @@ export interface Calls {
   Subscribe: [SubscribeRequest, SubscribeResponse];
   Unsubscribe: [UnsubscribeRequest, UnsubscribeResponse];
   ListSubscriptions: [ListSubscriptionsRequest, ListSubscriptionsResponse];
+  CheckRelease: [CheckReleaseRequest, CheckReleaseResponse];
 }
 
 export interface StatusRequest {
@@ -245,7 +246,6 @@ export interface PolicyInput {
   deadQueue?: string;
   ratePerGroup?: RateInput;
   exemptWakes?: boolean;
-  privateResults?: boolean;
   keepArguments?: boolean;
 }
 
@@ -410,6 +410,10 @@ export interface ListSubscriptionsRequest {
   pageToken?: string;
 }
 
+export interface CheckReleaseRequest {
+  release?: string;
+}
+
 export interface StatusResponse {
   replica: number;
   incarnation: bigint;
@@ -435,14 +439,14 @@ export interface StatusResponse {
   configuration?: Configuration;
   comparison?: Comparison;
   upgrade?: Upgrade;
-  clusterName?: string;
+  clusterName: string;
 }
 
 export interface View {
   number: string;
   members: Member[];
   start: bigint;
-  passive?: number[];
+  passive: number[];
 }
 
 export interface Member {
@@ -495,7 +499,7 @@ export interface Usage {
   memoryHolder?: Holder;
   diskHolder?: Holder;
   disksLowerLimit: boolean;
-  resources?: Resource[];
+  resources: Resource[];
   idempotencyWindowMs?: bigint;
 }
 
@@ -510,7 +514,7 @@ export interface Holder {
   prefixBytes: bigint;
   parentId: bigint;
   parentBytes: bigint;
-  heldFor?: string;
+  heldFor: string;
 }
 
 export interface Resource {
@@ -628,7 +632,7 @@ export interface Item {
   child: boolean;
   parent?: JobId;
   failure?: Failure;
-  keyScope?: string;
+  keyScope: string;
   removeTime?: Date;
 }
 
@@ -644,7 +648,7 @@ export interface Saved {
   progress?: Progress;
   children?: Children;
   wait?: bigint;
-  signals?: Signal[];
+  signals: Signal[];
   waitFor?: SignalWait;
 }
 
@@ -704,7 +708,7 @@ export interface RenewResponse {
 
 export interface CheckLeasesResponse {
   cancelled: bigint[];
-  lost?: bigint[];
+  lost: bigint[];
 }
 
 export interface ReleaseResponse {
@@ -720,7 +724,7 @@ export interface SaveResponse {
   children?: Children;
   sequence: bigint;
   duplicate: boolean;
-  waits?: boolean;
+  waits: boolean;
 }
 
 export interface ListResultsResponse {
@@ -774,11 +778,11 @@ export interface Queue {
   annotations: Record<string, string>;
   children: bigint;
   waitingParents: bigint;
-  waitingForSignals?: bigint;
-  onFailure?: string[];
+  waitingForSignals: bigint;
+  onFailure: string[];
   overrides?: Overrides;
-  taskAttempts?: Record<string, number>;
-  defaultAttempts?: boolean;
+  taskAttempts: Record<string, number>;
+  defaultAttempts: boolean;
 }
 
 export interface Policy {
@@ -799,14 +803,13 @@ export interface Policy {
   deadQueue?: string;
   ratePerGroup?: Rate;
   exemptWakes?: boolean;
-  privateResults?: boolean;
   keepArguments?: boolean;
 }
 
 export interface Rate {
   count: number;
   period: number;
-  burst?: number;
+  burst: number;
 }
 
 export interface Overrides {
@@ -860,7 +863,7 @@ export interface GroupPlace {
 export interface ChangeItemsResponse {
   changed: number;
   sequence: bigint;
-  skipped?: number;
+  skipped: number;
 }
 
 export interface GetKeyResponse {
@@ -884,7 +887,7 @@ export interface RemoveItemsResponse {
 export interface RetryItemsResponse {
   retried: number;
   sequence: bigint;
-  skipped?: number;
+  skipped: number;
 }
 
 export interface MoveItemsResponse {
@@ -892,13 +895,13 @@ export interface MoveItemsResponse {
   sequence: bigint;
   stayed: number;
   nextPageToken: string;
-  skipped?: number;
+  skipped: number;
 }
 
 export interface MoveItemsByIdResponse {
   moved: number;
   sequence: bigint;
-  skipped?: number;
+  skipped: number;
 }
 
 export interface SetScheduleResponse {
@@ -929,7 +932,7 @@ export interface NewItem {
   key: string;
   ttl?: number;
   replace: boolean;
-  keyScope?: string;
+  keyScope: string;
   maxAge?: number;
 }
 
@@ -964,4 +967,7 @@ export interface Subscription {
   queue: string;
   pattern: string;
   lossy: boolean;
+}
+
+export interface CheckReleaseResponse {
 }

@@ -37,6 +37,7 @@ export const CALLS: Record<keyof Calls, Call> = {
   Subscribe: {"path": "/ftqueue.v1.Queues/Subscribe", "input": "SubscribeRequest", "output": "SubscribeResponse", "named": false, "repeat": "REPEAT_SAFE", "overrides": []},
   Unsubscribe: {"path": "/ftqueue.v1.Queues/Unsubscribe", "input": "UnsubscribeRequest", "output": "UnsubscribeResponse", "named": false, "repeat": "REPEAT_SAFE", "overrides": []},
   ListSubscriptions: {"path": "/ftqueue.v1.Queues/ListSubscriptions", "input": "ListSubscriptionsRequest", "output": "ListSubscriptionsResponse", "named": false, "repeat": "REPEAT_SAFE", "overrides": []},
+  CheckRelease: {"path": "/ftqueue.v1.Queues/CheckRelease", "input": "CheckReleaseRequest", "output": "CheckReleaseResponse", "named": false, "repeat": "REPEAT_SAFE", "overrides": []},
 };
 
 export const MESSAGES: Record<string, Record<string, Field>> = {
@@ -63,7 +64,7 @@ export const MESSAGES: Record<string, Record<string, Field>> = {
   SendSignalRequest: {"queue": ["string", "plain"], "id": ["bigint", "optional"], "key": ["string", "optional"], "name": ["string", "plain"], "body": ["bytes", "plain"], "text": ["string", "plain"], "oneTimeName": ["string", "plain"], "keyScope": ["string", "plain"]},
   ChangeFlowRequest: {"queue": ["string", "plain"], "id": ["bigint", "optional"], "key": ["string", "optional"], "action": ["string", "optional"], "pageToken": ["string", "plain"], "keyScope": ["string", "plain"]},
   SetQueueRequest: {"queue": ["string", "plain"], "paused": ["boolean", "optional"], "leaseDuration": ["Duration", "optional"], "maxAttempts": ["number", "optional"], "policy": ["Policy", "optional"], "mustExist": ["boolean", "plain"], "mustBeNew": ["boolean", "plain"], "annotations": ["map", "plain"], "removeAnnotations": ["string", "list"], "onFailure": ["map", "plain"], "asOverride": ["boolean", "plain"], "clearOverrides": ["string", "list"], "taskAttempts": ["map", "plain"], "defaultAttempts": ["boolean", "plain"]},
-  Policy: {"maxItems": ["bigint", "optional"], "maxBytes": ["bigint", "optional"], "maxLeased": ["number", "optional"], "maxPerHour": ["number", "optional"], "maxLeasedPerGroup": ["number", "optional"], "retryDelay": ["Duration", "optional"], "maxRetryDelay": ["Duration", "optional"], "retryJitter": ["boolean", "optional"], "keepKeys": ["Duration", "optional"], "keepDead": ["Duration", "optional"], "rate": ["Rate", "optional"], "maxAge": ["Duration", "optional"], "maxIdle": ["Duration", "optional"], "keyWindow": ["Duration", "optional"], "deadQueue": ["string", "optional"], "ratePerGroup": ["Rate", "optional"], "exemptWakes": ["boolean", "optional"], "privateResults": ["boolean", "optional"], "keepArguments": ["boolean", "optional"]},
+  Policy: {"maxItems": ["bigint", "optional"], "maxBytes": ["bigint", "optional"], "maxLeased": ["number", "optional"], "maxPerHour": ["number", "optional"], "maxLeasedPerGroup": ["number", "optional"], "retryDelay": ["Duration", "optional"], "maxRetryDelay": ["Duration", "optional"], "retryJitter": ["boolean", "optional"], "keepKeys": ["Duration", "optional"], "keepDead": ["Duration", "optional"], "rate": ["Rate", "optional"], "maxAge": ["Duration", "optional"], "maxIdle": ["Duration", "optional"], "keyWindow": ["Duration", "optional"], "deadQueue": ["string", "optional"], "ratePerGroup": ["Rate", "optional"], "exemptWakes": ["boolean", "optional"], "keepArguments": ["boolean", "optional"]},
   Rate: {"count": ["number", "plain"], "period": ["Duration", "optional"], "burst": ["number", "plain"]},
   GetQueueRequest: {"queue": ["string", "plain"]},
   DeleteQueueRequest: {"queue": ["string", "plain"]},
@@ -87,6 +88,7 @@ export const MESSAGES: Record<string, Record<string, Field>> = {
   Subscription: {"queue": ["string", "plain"], "pattern": ["string", "plain"], "lossy": ["boolean", "plain"]},
   UnsubscribeRequest: {"queue": ["string", "plain"], "pattern": ["string", "plain"]},
   ListSubscriptionsRequest: {"queue": ["string", "plain"], "topic": ["string", "plain"], "pageSize": ["number", "plain"], "pageToken": ["string", "plain"]},
+  CheckReleaseRequest: {"release": ["string", "plain"]},
   StatusResponse: {"replica": ["number", "plain"], "incarnation": ["bigint", "plain"], "status": ["string", "plain"], "statusMs": ["bigint", "plain"], "view": ["View", "optional"], "promised": ["string", "plain"], "serving": ["boolean", "plain"], "whyNot": ["string", "plain"], "servingMs": ["bigint", "plain"], "delivered": ["bigint", "plain"], "committed": ["bigint", "plain"], "durable": ["bigint", "plain"], "ordered": ["bigint", "plain"], "sequence": ["bigint", "plain"], "openCalls": ["bigint", "plain"], "durability": ["string", "plain"], "peers": ["Peer", "list"], "reason": ["string", "plain"], "rejects": ["string", "plain"], "security": ["Security", "optional"], "usage": ["Usage", "optional"], "configuration": ["Configuration", "optional"], "comparison": ["Comparison", "optional"], "upgrade": ["Upgrade", "optional"], "clusterName": ["string", "plain"]},
   View: {"number": ["string", "plain"], "members": ["Member", "list"], "start": ["bigint", "plain"], "passive": ["number", "list"]},
   Member: {"replica": ["number", "plain"], "incarnation": ["bigint", "plain"]},
@@ -144,4 +146,5 @@ export const MESSAGES: Record<string, Record<string, Field>> = {
   SubscribeResponse: {"created": ["boolean", "plain"], "sequence": ["bigint", "plain"], "warning": ["string", "plain"]},
   UnsubscribeResponse: {"removed": ["boolean", "plain"], "sequence": ["bigint", "plain"]},
   ListSubscriptionsResponse: {"subscriptions": ["Subscription", "list"], "nextPageToken": ["string", "plain"], "sequence": ["bigint", "plain"]},
+  CheckReleaseResponse: {},
 };

@@ -10,6 +10,7 @@ mod moves;
 mod new_items;
 pub(crate) mod offline;
 mod receive;
+mod release;
 mod request;
 mod response;
 mod settings;
@@ -41,12 +42,12 @@ use crate::net::proto::queues_server::Queues;
 use crate::net::proto::{
     AckRequest, AckResponse, AddTracebacksRequest, AddTracebacksResponse, ChangeFlowRequest,
     ChangeFlowResponse, ChangeItemsRequest, ChangeItemsResponse, CheckLeasesRequest,
-    CheckLeasesResponse, CommitRequest, CommitResponse, DeleteQueueRequest, DeleteQueueResponse,
-    DeleteScheduleRequest, DeleteScheduleResponse, FindItemsRequest, FindItemsResponse,
-    FreeKeyRequest, FreeKeyResponse, GetItemRequest, GetItemResponse, GetKeyRequest,
-    GetKeyResponse, GetQueueRequest, GetQueueResponse, ListItemsRequest, ListItemsResponse,
-    ListQueuesRequest, ListQueuesResponse, ListResultsRequest, ListResultsResponse,
-    ListSchedulesRequest, ListSchedulesResponse, ListSubscriptionsRequest,
+    CheckLeasesResponse, CheckReleaseRequest, CheckReleaseResponse, CommitRequest, CommitResponse,
+    DeleteQueueRequest, DeleteQueueResponse, DeleteScheduleRequest, DeleteScheduleResponse,
+    FindItemsRequest, FindItemsResponse, FreeKeyRequest, FreeKeyResponse, GetItemRequest,
+    GetItemResponse, GetKeyRequest, GetKeyResponse, GetQueueRequest, GetQueueResponse,
+    ListItemsRequest, ListItemsResponse, ListQueuesRequest, ListQueuesResponse, ListResultsRequest,
+    ListResultsResponse, ListSchedulesRequest, ListSchedulesResponse, ListSubscriptionsRequest,
     ListSubscriptionsResponse, MoveItemsByIdRequest, MoveItemsByIdResponse, MoveItemsRequest,
     MoveItemsResponse, PublishRequest, PublishResponse, PushRequest, PushResponse, Queue,
     ReceiveRequest, ReceiveResponse, ReleaseRequest, ReleaseResponse, RemoveItemsRequest,
@@ -214,6 +215,15 @@ impl Queues for QueuesService {
         check.finish().map_err(Failure::Invalid)?;
         let checked = find::check_leases(self.executor.replica(), viewer, leases).await;
         Ok(Response::new(checked.map_err(Failure::Refused)?))
+    }
+
+    async fn check_release(
+        &self,
+        request: Request<CheckReleaseRequest>,
+    ) -> Result<Response<CheckReleaseResponse>, Status> {
+        let timeout = Call::of(&request).timeout;
+        release::check(self.executor.replica(), &request.into_inner().release, timeout).await?;
+        Ok(Response::new(CheckReleaseResponse {}))
     }
 
     async fn release(

@@ -67,7 +67,7 @@ impl Check {
             max_idle: seconds(policy.max_idle),
             key_window: seconds(policy.key_window),
             exempt_wakes: policy.exempt_wakes,
-            private_results: policy.private_results,
+            private_results: None,
             keep_arguments: policy.keep_arguments,
             burst: self.burst("policy.rate.burst", policy.rate),
             group_burst: self.burst("policy.rate_per_group.burst", policy.rate_per_group),
@@ -297,7 +297,6 @@ fn policy(settings: &Settings, dead_queue: Option<&str>) -> proto::Policy {
         max_idle: length(settings.max_idle),
         key_window: length(settings.key_window),
         exempt_wakes: settings.exempt_wakes.then_some(true),
-        private_results: settings.private_results.then_some(true),
         keep_arguments: settings.keep_arguments.then_some(true),
         dead_queue: Some(dead_queue.unwrap_or_default().to_owned()),
     }

@@ -72,7 +72,6 @@ const SETTINGS = new Map([
   ["keep_keys", { label: "Keys are kept", show: (it) => time(it.keepKeys) }],
   ["key_window", { label: "Key window", show: (it) => time(it.keyWindow) && `${time(it.keyWindow)} from the push` }],
   ["dead_queue", { label: "Dead-letter queue", show: (it) => it.deadQueue && queueLink(it.deadQueue), off: "none" }],
-  ["private_results", { label: "Results", show: (it) => it.privateResults && "private" }],
   ["keep_arguments", { label: "Keep arguments", show: (it) => it.keepArguments && "their first 200 bytes", off: "off" }],
   ["keep_dead", { label: "Dead jobs are kept", show: (it) => time(it.keepDead), off: "until they are removed" }],
   ["max_age", { label: "Any job is removed after", show: (it) => time(it.maxAge), off: NO_LIMIT }],

@@ -203,6 +203,7 @@ service! {
         delete_schedule DeleteScheduleRequest DeleteScheduleResponse,
         list_schedules ListSchedulesRequest ListSchedulesResponse,
         check_leases CheckLeasesRequest CheckLeasesResponse,
+        check_release CheckReleaseRequest CheckReleaseResponse,
         find_items FindItemsRequest FindItemsResponse,
         change_items ChangeItemsRequest ChangeItemsResponse,
         get_key GetKeyRequest GetKeyResponse,

@@ -102,6 +102,6 @@ def _tidy(policy: pb.Policy) -> None:
         policy.ClearField("rate")
     if not policy.rate_per_group.count:
         policy.ClearField("rate_per_group")
-    for name in ("exempt_wakes", "private_results", "keep_arguments"):
+    for name in ("exempt_wakes", "keep_arguments"):
         if not getattr(policy, name):
             policy.ClearField(name)

@@ -10,7 +10,6 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 
 
-
 class RequestName(_message.Message):
     __slots__ = ("client", "number")
     CLIENT_FIELD_NUMBER: _ClassVar[int]
@@ -1206,7 +1205,7 @@ class SetQueueRequest(_message.Message):
     def __init__(self, queue: _Optional[str] = ..., paused: _Optional[bool] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_attempts: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., must_exist: _Optional[bool] = ..., must_be_new: _Optional[bool] = ..., annotations: _Optional[_Mapping[str, str]] = ..., remove_annotations: _Optional[_Iterable[str]] = ..., on_failure: _Optional[_Mapping[str, bool]] = ..., as_override: _Optional[bool] = ..., clear_overrides: _Optional[_Iterable[str]] = ..., task_attempts: _Optional[_Mapping[str, int]] = ..., default_attempts: _Optional[bool] = ...) -> None: ...
 
 class Policy(_message.Message):
-    __slots__ = ("max_items", "max_bytes", "max_leased", "max_per_hour", "max_leased_per_group", "retry_delay", "max_retry_delay", "retry_jitter", "keep_keys", "keep_dead", "rate", "max_age", "max_idle", "key_window", "dead_queue", "rate_per_group", "exempt_wakes", "private_results", "keep_arguments")
+    __slots__ = ("max_items", "max_bytes", "max_leased", "max_per_hour", "max_leased_per_group", "retry_delay", "max_retry_delay", "retry_jitter", "keep_keys", "keep_dead", "rate", "max_age", "max_idle", "key_window", "dead_queue", "rate_per_group", "exempt_wakes", "keep_arguments")
     MAX_ITEMS_FIELD_NUMBER: _ClassVar[int]
     MAX_BYTES_FIELD_NUMBER: _ClassVar[int]
     MAX_LEASED_FIELD_NUMBER: _ClassVar[int]
@@ -1224,7 +1223,6 @@ class Policy(_message.Message):
     DEAD_QUEUE_FIELD_NUMBER: _ClassVar[int]
     RATE_PER_GROUP_FIELD_NUMBER: _ClassVar[int]
     EXEMPT_WAKES_FIELD_NUMBER: _ClassVar[int]
-    PRIVATE_RESULTS_FIELD_NUMBER: _ClassVar[int]
     KEEP_ARGUMENTS_FIELD_NUMBER: _ClassVar[int]
     max_items: int
     max_bytes: int
@@ -1243,9 +1241,8 @@ class Policy(_message.Message):
     dead_queue: str
     rate_per_group: Rate
     exempt_wakes: bool
-    private_results: bool
     keep_arguments: bool
-    def __init__(self, max_items: _Optional[int] = ..., max_bytes: _Optional[int] = ..., max_leased: _Optional[int] = ..., max_per_hour: _Optional[int] = ..., max_leased_per_group: _Optional[int] = ..., retry_delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_retry_delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., retry_jitter: _Optional[bool] = ..., keep_keys: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., keep_dead: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., rate: _Optional[_Union[Rate, _Mapping]] = ..., max_age: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_idle: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., key_window: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., dead_queue: _Optional[str] = ..., rate_per_group: _Optional[_Union[Rate, _Mapping]] = ..., exempt_wakes: _Optional[bool] = ..., private_results: _Optional[bool] = ..., keep_arguments: _Optional[bool] = ...) -> None: ...
+    def __init__(self, max_items: _Optional[int] = ..., max_bytes: _Optional[int] = ..., max_leased: _Optional[int] = ..., max_per_hour: _Optional[int] = ..., max_leased_per_group: _Optional[int] = ..., retry_delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_retry_delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., retry_jitter: _Optional[bool] = ..., keep_keys: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., keep_dead: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., rate: _Optional[_Union[Rate, _Mapping]] = ..., max_age: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_idle: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., key_window: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., dead_queue: _Optional[str] = ..., rate_per_group: _Optional[_Union[Rate, _Mapping]] = ..., exempt_wakes: _Optional[bool] = ..., keep_arguments: _Optional[bool] = ...) -> None: ...
 
 class Rate(_message.Message):
     __slots__ = ("count", "period", "burst")
@@ -1821,5 +1818,15 @@ class ListSubscriptionsResponse(_message.Message):
     next_page_token: str
     sequence: int
     def __init__(self, subscriptions: _Optional[_Iterable[_Union[Subscription, _Mapping]]] = ..., next_page_token: _Optional[str] = ..., sequence: _Optional[int] = ...) -> None: ...
+
+class CheckReleaseRequest(_message.Message):
+    __slots__ = ("release",)
+    RELEASE_FIELD_NUMBER: _ClassVar[int]
+    release: str
+    def __init__(self, release: _Optional[str] = ...) -> None: ...
+
+class CheckReleaseResponse(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
 
 METHODS: dict[str, tuple[str, type[_message.Message]]]

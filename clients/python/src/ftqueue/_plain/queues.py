@@ -25,7 +25,7 @@ SHARED_KEY = "the schedules %r and %r share the key %r, so one can skip the othe
 _LOOK = 2.0
 # For each client, the queues in which `set_schedule` has warned of a shared key, or cannot list schedules.
 _unchecked = weakref.WeakKeyDictionary[Shared, set[str]]()
-_HIDDEN_IF_OFF = ("exempt_wakes", "private_results", "keep_arguments")
+_HIDDEN_IF_OFF = ("exempt_wakes", "keep_arguments")
 
 
 def set_queue(

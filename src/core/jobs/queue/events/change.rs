@@ -109,7 +109,7 @@ pub(in crate::core::jobs::queue) fn values(
         max_per_group,
         group_period,
         exempt_wakes,
-        private_results,
+        private_results: _,
         trusts_dead_queue: _,
         keep_arguments,
         burst,
@@ -145,7 +145,6 @@ pub(in crate::core::jobs::queue) fn values(
         ("key-window", time(key_window)),
         ("dead-queue", texts.dead_queue.as_deref().unwrap_or("none").to_owned()),
         ("exempt-wakes", exempt_wakes.to_string()),
-        ("private-results", private_results.to_string()),
         ("keep-arguments", keep_arguments.to_string()),
         ("failure handlers", texts.on_failure.len().to_string()),
     ]

@@ -115,7 +115,6 @@ pub(super) const FEATURES: &[Feature] = &[
     ("Policy.retry_delay",              |it| it.queue.retry_delay = Some(2), &[]),
     ("Policy.max_retry_delay",          |it| it.queue.max_retry_delay = Some(1), &[]),
     ("Policy.retry_jitter",             |it| it.queue.retry_jitter = Some(true), &[]),
-    ("Policy.private_results",          |it| it.queue.private_results = Some(true), &[]),
     ("Policy.keep_arguments",           |it| it.queue.keep_arguments = Some(true), &[]),
     ("NewItem.key_scope",               |it| it.keyed().job.key_scope = Some("mail".into()), &[]),
     ("SetQueue.as_override SetQueue.clear_overrides", |it| it.overrides = true, &[]),
