@@ -5,7 +5,7 @@ from datetime import timedelta
 import ftqueue
 
 # With a name, a deploy removes the schedules that the code no longer has.
-app = ftqueue.App(name="shop", defaults="0.6")
+app = ftqueue.App(name="shop")
 
 app.queue("invoices", keep_keys=timedelta(days=30))  # A key stays taken after its job is done.
 app.queue("webhooks", max_attempts=0)  # Never give up, so no event overtakes another.

@@ -14,7 +14,7 @@ from fastapi.responses import FileResponse, JSONResponse
 PARTS = 500
 MAX_BYTES = 128 * 1024  # The lines travel in the jobs, and one send has at most 1 MiB of JSON.
 
-app = ftqueue.App(defaults="0.6")
+app = ftqueue.App()
 app.queue("uploads", keep_dead=timedelta(days=1))
 app.queue("parts", keep_dead=timedelta(days=1))
 web = fastapi.FastAPI()

@@ -23,7 +23,7 @@ def mails(release: int) -> list[str]:
 
 class Orders:
     def __init__(self, endpoints: list[str]) -> None:
-        self.app = ftqueue.App(endpoints, defaults="0.6", timeout=PATIENCE)
+        self.app = ftqueue.App(endpoints, timeout=PATIENCE)
         self.client = self.app.async_client
         self.ledger = Ledger()
         self.placed = 0

@@ -131,7 +131,7 @@ async fn a_retry_judges_again_without_repeating_a_step_and_a_skipped_child_is_no
     let (_cluster, client) = start().await;
     let steps = Arc::new(AtomicU64::new(0));
     let _log =
-        run_logged(Worker::new(client.clone(), ["top"]).defaults(Defaults::V0_6), move |job| {
+        run_logged(Worker::new(client.clone(), ["top"]), move |job| {
             let steps = steps.clone();
             async move {
                 let child = |n| part(n).key("same");
@@ -165,7 +165,7 @@ async fn a_retry_judges_again_without_repeating_a_step_and_a_skipped_child_is_no
 #[tokio::test]
 async fn a_skipped_child_has_failed_if_its_result_is_needed() {
     let (_cluster, client) = start().await;
-    run_logged(Worker::new(client.clone(), ["top"]).defaults(Defaults::V0_6), async |job: Flow| {
+    run_logged(Worker::new(client.clone(), ["top"]), async |job: Flow| {
         job.spawn(Spawn::new("twins", "parts"), 0..2, |n| part(n).key("same")).await?;
         let sum: u64 = job.join::<u64>().await?.iter().sum();
         Err(Release::failed(format!("a wrong sum of {sum}")).dead())

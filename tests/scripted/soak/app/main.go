@@ -49,7 +49,7 @@ func flow(ctx context.Context, job *ftqueue.Job, a args) error {
 }
 
 func main() {
-	client, err := ftqueue.NewClient(ftqueue.Config{App: "shop-go", Defaults: "0.6"})
+	client, err := ftqueue.NewClient(ftqueue.Config{App: "shop-go"})
 	if err != nil {
 		log.Fatal(err)
 	}

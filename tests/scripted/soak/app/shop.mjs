@@ -4,9 +4,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { App, Reject } from "../../../../clients/typescript/dist/index.js";
 
 const release = process.env.RELEASE;
-const app = new App({ name: "shop-typescript", defaults: "0.6", queue: "typescript" });
+const app = new App({ name: "shop-typescript", queue: "typescript" });
 app.queue("typescript", { lease: "10s", keepDead: "20s", keepKeys: "20s", maxLeasedPerGroup: 0 });
-const foreign = new App({ defaults: "0.6" });
+const foreign = new App();
 const receipt = foreign.task("receipt", { queue: "receipts" });
 const foreignPart = foreign.task("part", { queue: "go" });
 

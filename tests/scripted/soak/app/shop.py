@@ -10,10 +10,10 @@ from typing import Any
 import ftqueue
 
 RELEASE = os.environ.get("RELEASE", "")
-app = ftqueue.App(name="shop-python", defaults="0.6", queue="python")
+app = ftqueue.App(name="shop-python", queue="python")
 app.queue("python", lease=10, keep_dead=20, keep_keys=20, max_leased_per_group=0)
 # It has only signatures, and never runs.
-foreign = ftqueue.App(defaults="0.6")
+foreign = ftqueue.App()
 
 
 @foreign.task(queue="receipts")
