@@ -1,35 +1,27 @@
-//! Turns the options in `proto/` into the implementations of the traits in `src/net/calls.rs`.
-
-use std::collections::BTreeMap;
+//! Turns the options in `proto/` into the implementations of the trait in `src/net/calls.rs`.
 
 use protox::prost_reflect::{
     DescriptorPool, DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, MethodDescriptor,
     Value,
 };
 
-/// Major, minor and patch.
-type Version = (u16, u16, u16);
-
 /// The Rust source.
 ///
 /// # Errors
 /// If a call lacks an option, or an option makes no sense.
 pub(crate) fn generate(pool: &DescriptorPool) -> Result<String, String> {
-    let (mut source, mut fields) = (String::new(), Fields::default());
+    let mut source = String::new();
     for service in pool.services() {
         for method in service.methods() {
             let named = |why| format!("proto/: the call {} {why}", method.name());
             source += &call(&method).map_err(named)?;
-            fields.add(&method.input()).map_err(named)?;
         }
     }
-    source.extend(fields.sources.into_values());
-    Ok(format!("{source}pub(crate) const NEWEST_FIELD: Version = Version{:?};\n", fields.newest))
+    Ok(source)
 }
 
 fn call(method: &MethodDescriptor) -> Result<String, String> {
     let (request, response, options) = (method.input(), method.output(), method.options());
-    let since = version(&option(&options, "call_since").ok_or("needs the option call_since")?)?;
     let repeat = option(&options, "repeat").ok_or("needs the option repeat")?;
     let is_repeatable = is_repeatable(&request, &repeat)?;
     if method.is_server_streaming() {
@@ -41,7 +33,6 @@ fn call(method: &MethodDescriptor) -> Result<String, String> {
             type Answer = proto::{};
             const NAME: &str = \"{name}\";
             const PATH: &str = \"/{service}/{name}\";
-            const SINCE: Version = Version{since:?};
             fn is_repeatable(&self, _is_named: bool) -> bool {{ {is_repeatable} }}\n",
         request.name(),
         response.name()
@@ -94,49 +85,6 @@ fn is_repeatable(request: &MessageDescriptor, of_call: &str) -> Result<String, S
     Ok(source + value(of_call)?)
 }
 
-/// The implementations of `Fields` by message, and the latest release that they name.
-#[derive(Default)]
-struct Fields {
-    sources: BTreeMap<String, String>,
-    newest: Version,
-}
-
-impl Fields {
-    /// Adds a message, and those within it.
-    fn add(&mut self, message: &MessageDescriptor) -> Result<(), String> {
-        let mut body = "None".to_owned();
-        for field in message.fields() {
-            let (name, options) = (field.name(), field.options());
-            if option(&options, "if_unknown").is_some_and(|it| it == "IF_UNKNOWN_HARMLESS") {
-                continue;
-            }
-            if let Some(since) = option(&options, "since") {
-                let since = version(&since)?;
-                self.newest = self.newest.max(since);
-                let new = format!("NewField {{ since: Version{since:?}, name: {name:?} }}");
-                body += &format!("\n.max(({}).then_some({new}))", is_set(&field));
-            }
-            if let Kind::Message(inner) = field.kind()
-                && inner.package_name() == message.package_name()
-                && !field.is_map()
-            {
-                self.add(&inner)?;
-                // A choice is no field of the struct. If its message gets a new field, the build fails.
-                let is_choice = field.containing_oneof().is_some_and(|it| it.fields().len() > 1);
-                if is_choice && !self.sources[inner.name()].contains(".max(") {
-                    continue;
-                }
-                body += &format!("\n.max(self.{name}.iter().filter_map(Fields::newest).max())");
-            }
-        }
-        let name = message.name();
-        let function = format!("fn newest(&self) -> Option<NewField> {{ {body} }}");
-        self.sources
-            .insert(name.into(), format!("impl Fields for proto::{name} {{ {function} }}\n"));
-        Ok(())
-    }
-}
-
 /// An expression: whether the field is sent.
 fn is_set(field: &FieldDescriptor) -> String {
     let name = field.name();
@@ -156,12 +104,5 @@ fn option(options: &DynamicMessage, name: &str) -> Option<String> {
             Some(extension.kind().as_enum()?.get_value(*number)?.name().to_owned())
         }
         (_, value) => value.as_str().map(str::to_owned),
-    }
-}
-
-fn version(text: &str) -> Result<Version, String> {
-    match text.split('.').map(str::parse).collect::<Vec<_>>()[..] {
-        [Ok(major), Ok(minor), Ok(patch)] => Ok((major, minor, patch)),
-        _ => Err(format!("names {text:?}, which is no release")),
     }
 }

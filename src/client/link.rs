@@ -8,7 +8,6 @@ use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::AtomicUsize;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -54,8 +53,6 @@ struct Opened {
     /// What calls name as their authority: the endpoint or the TLS name, whichever address this is. Proxies route by it.
     origin: Uri,
     credentials: Contents,
-    /// How many of the probes in `older.rs` its replica is known to pass.
-    probes_passed: AtomicUsize,
 }
 
 impl Link {
@@ -129,11 +126,8 @@ impl Link {
                 .map_err(|error| failed(&error))?;
             // The calls on the connection get the reason if it ends.
             tasks::spawn(async { drop(connection.await) });
-            let opened = Arc::new(Opened {
-                origin: endpoint.origin(scheme, given_name),
-                credentials,
-                probes_passed: 0.into(),
-            });
+            let opened =
+                Arc::new(Opened { origin: endpoint.origin(scheme, given_name), credentials });
             Ok(Self { requests, opened })
         })
     }
@@ -141,11 +135,6 @@ impl Link {
     /// Whether calls can be made on it, as far as is known.
     pub(super) fn is_open(&self) -> bool {
         !self.requests.is_closed()
-    }
-
-    /// See [`Opened::probes_passed`].
-    pub(super) fn probes_passed(&self) -> &AtomicUsize {
-        &self.opened.probes_passed
     }
 
     /// Whether the files of the credentials have changed since it was opened.

@@ -2,14 +2,11 @@
 
 use std::time::Duration;
 
-use bytes::Bytes;
-
 use super::ask::on_the_wire;
 use super::link::{Link, decode};
-use super::older::{needing, require};
 use super::{Answered, Ask, Failure};
 use crate::model::operation::RequestName;
-use crate::net::calls::{Call, NewField, Version};
+use crate::net::calls::Call;
 use crate::net::proto;
 
 impl<C: Call> Ask for C {
@@ -34,7 +31,6 @@ impl<C: Call> Ask for C {
         name: Option<&RequestName>,
         timeout: Duration,
     ) -> Result<Answered<<C as Call>::Answer>, Failure> {
-        let newest = self.newest().filter(|field| field.since > C::SINCE);
         let request = match name {
             Some(name) => {
                 let mut named = self.clone();
@@ -43,8 +39,7 @@ impl<C: Call> Ask for C {
             }
             None => self.encode_to_vec(),
         };
-        let call = (C::NAME, C::PATH, C::SINCE);
-        let answer = decode(exchange(link, call, newest, request, timeout).await?)?;
+        let answer = decode(link.unary(C::PATH, request, timeout).await?)?;
         // A call that is not ordered has no sequence.
         let (sequence, duplicate) = (C::sequence(&answer), C::is_duplicate(&answer));
         if sequence == Some(0) {
@@ -52,20 +47,6 @@ impl<C: Call> Ask for C {
         }
         Ok(Answered { answer, sequence: sequence.unwrap_or(0), duplicate })
     }
-}
-
-/// The part of a try that is the same for all calls. `newest` is a field that the replica must know, beyond the call itself.
-async fn exchange(
-    link: Link,
-    (name, path, since): (&'static str, &'static str, Version),
-    newest: Option<NewField>,
-    request: Vec<u8>,
-    mut timeout: Duration,
-) -> Result<Bytes, Failure> {
-    if let Some(field) = newest {
-        timeout = require(&link, field, timeout).await?;
-    }
-    link.unary(path, request, timeout).await.map_err(|it| needing(it, "call", name, since))
 }
 
 /// A long push takes seconds on a slow link. A second try would only add to that load.

@@ -26,7 +26,6 @@ mod messages;
 #[cfg(feature = "server")]
 mod monitor;
 mod names;
-mod older;
 mod options;
 mod queues;
 mod random;
@@ -65,7 +64,6 @@ pub use failure::Outcome;
 pub(crate) use failure::{Failure, FailureCause, code_name};
 pub(crate) use link::{Answers, Link, decode};
 pub(crate) use location::Location;
-pub(crate) use older::Push;
 pub use options::ClientOptions;
 pub use queues::{
     Cause, Change, ChildResult, Children, Commit, Filter, FlowAction, FlowChange, Item, ItemState,

@@ -35,10 +35,9 @@ pub(in crate::cli) async fn ask(
         let replica = status.as_ref().ok().map(|it| it.replica);
         let sequence = status.as_ref().ok().filter(|it| it.serving).map(|it| it.sequence);
         let resources = match status {
-            Ok(status) if status.usage.as_ref().is_some_and(|it| !it.resources.is_empty()) => {
+            Ok(status) => {
                 of_replica(status.replica, &mut lists, || list(&endpoint, credentials, limit)).await
             }
-            Ok(_) => Err(too_old()),
             Err(failure) => Err(failure),
         };
         all.push(Listed { endpoint, replica, sequence, resources });
@@ -67,12 +66,8 @@ async fn of_replica<F: Future<Output = Result<ListResourcesResponse, Failure>>>(
         if lists.contains_key(&replica) {
             break;
         }
-        match ask().await {
-            Ok(list) => drop(lists.insert(list.replica, list.resources)),
-            // That was an older replica behind the same balancer.
-            Err(failure) if failure.is_unknown_method() => {}
-            Err(failure) => return Err(failure),
-        }
+        let list = ask().await?;
+        lists.insert(list.replica, list.resources);
     }
     let why = "the load balancer led to other replicas: give --endpoints its own address";
     lists.remove(&replica).ok_or_else(|| Failure::bad_answer(why))
@@ -86,13 +81,6 @@ async fn list(
     let link = Link::connect(endpoint, credentials, TIMEOUT).await?;
     let request = ListResourcesRequest { limit }.encode_to_vec();
     decode(link.unary(<ListResourcesRequest as Call>::PATH, request, TIMEOUT).await?)
-}
-
-fn too_old() -> Failure {
-    let since = <ListResourcesRequest as Call>::SINCE;
-    Failure::bad_answer(&format!(
-        "it is too old to list its resources: upgrade it to {since} or later"
-    ))
 }
 
 #[cfg(test)]

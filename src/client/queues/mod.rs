@@ -43,8 +43,7 @@ pub(crate) use self::topics::publish_request;
 pub use self::topics::{NewSubscription, Published, Subscription};
 pub use self::tree::{FlowAction, FlowChange};
 pub use self::types::{Item, ItemState, NewItem, Page, Queue, QueueSettings, Receive, Remove};
-use super::{Answered, CallError, Called, Client, Failure, Named, Push};
-use crate::net::calls::{Fields as _, Version};
+use super::{Answered, CallError, Called, Client, Named};
 use crate::net::proto::get_item_request::By;
 use crate::net::proto::{
     AckRequest, AckResponse, DeleteQueueRequest, GetItemRequest, GetQueueRequest, ListItemsRequest,
@@ -85,7 +84,7 @@ impl Client {
         items: impl IntoIterator<Item = I>,
     ) -> Result<Answered<Vec<u64>>, CallError> {
         let request = push_request(queue, items);
-        let count = request.0.items.len();
+        let count = request.items.len();
         self.call(request).await.typed(|answer| ids(answer, count))
     }
 
@@ -153,21 +152,7 @@ impl Client {
         update: QueueUpdate,
     ) -> Result<Answered<QueueInfo>, CallError> {
         let request = SetQueueRequest { queue: queue.to_owned(), ..update.0 };
-        let (newest, asked) = (request.newest(), request.clone());
-        let mut called = self.call(request).await;
-        // The replica on this connection knows policies. But a proxy can pass each call to another one.
-        if let Ok(Answered { answer, .. }) = &called.result
-            && let Some(field) = newest
-            && let Some(queue) = &answer.queue
-            && queue.policy.as_ref().is_none_or(|it| {
-                field.since >= Version(0, 4, 0) && it.max_age.is_none()
-                    || settings::lacks_part_of(queue, &asked)
-            })
-        {
-            let why = "an older replica changed the settings, but ignored a part of the update: upgrade it, and call again";
-            called.result = Err(Failure::bad_answer(why));
-        }
-        called.typed(|answer| answer.queue.map(QueueInfo::from))
+        self.call(request).await.typed(|answer| answer.queue.map(QueueInfo::from))
     }
 
     /// One queue, with its annotations. Changes nothing. Any right on the queue is enough.
@@ -316,7 +301,7 @@ impl Named<'_> {
         items: impl IntoIterator<Item = I>,
     ) -> Result<Answered<Vec<u64>>, CallError> {
         let request = push_request(queue, items);
-        let count = request.0.items.len();
+        let count = request.items.len();
         let called: Called<PushResponse> = self.call(request).await;
         called.typed(|answer| ids(answer, count))
     }
@@ -335,9 +320,9 @@ impl Named<'_> {
 pub(crate) fn push_request<I: Into<NewJob>>(
     queue: &str,
     items: impl IntoIterator<Item = I>,
-) -> Push {
+) -> PushRequest {
     let items = items.into_iter().map(|item| item.into().0).collect();
-    Push(PushRequest { queue: queue.to_owned(), items, ..Default::default() })
+    PushRequest { queue: queue.to_owned(), items, ..Default::default() }
 }
 
 /// The ids of an answer, one for each item.

@@ -230,29 +230,6 @@ impl QueueUpdate {
     }
 }
 
-/// Whether the answer lacks something of 0.6.0 that the update has turned on.
-pub(super) fn lacks_part_of(queue: &proto::Queue, asked: &proto::SetQueueRequest) -> bool {
-    // Only a new replica has overrides, and they can hide what was asked.
-    if queue.overrides.is_some() {
-        return false;
-    }
-    let lacks = |flag: fn(&proto::Policy) -> bool| {
-        asked.policy.as_ref().is_some_and(flag) && !queue.policy.as_ref().is_some_and(flag)
-    };
-    let has_burst = |policy: &proto::Policy| {
-        [policy.rate, policy.rate_per_group].iter().flatten().any(|it| it.count > 0 && it.burst > 0)
-    };
-    lacks(proto::Policy::exempt_wakes)
-        || lacks(proto::Policy::keep_arguments)
-        || lacks(has_burst)
-        || asked.as_override && !QueueUpdate(asked.clone()).settings().is_empty()
-        || asked.on_failure.iter().any(|(task, is_on)| *is_on && !queue.on_failure.contains(task))
-        || asked
-            .task_attempts
-            .iter()
-            .any(|(task, most)| *most > 0 && !queue.task_attempts.contains_key(task))
-}
-
 impl From<QueueSettings> for QueueUpdate {
     fn from(QueueSettings { paused, lease, max_attempts }: QueueSettings) -> Self {
         let lease_duration = lease.map(duration);

@@ -130,23 +130,22 @@ async fn at_a_stop_a_job_leaves_before_its_next_step_unless_it_has_one_attempt()
 async fn a_retry_judges_again_without_repeating_a_step_and_a_skipped_child_is_no_failure() {
     let (_cluster, client) = start().await;
     let steps = Arc::new(AtomicU64::new(0));
-    let _log =
-        run_logged(Worker::new(client.clone(), ["top"]), move |job| {
-            let steps = steps.clone();
-            async move {
-                let child = |n| part(n).key("same");
-                job.spawn(Spawn::new("first", "parts"), 0..2, child).await?;
-                let first = job.join::<Option<u64>>().await?;
-                job.spawn(Spawn::new("second", "parts"), 2..4, child).await?;
-                let second = job.join_allowing_failures::<u64>().await?;
-                let step = job.step("count", async { Ok(steps.fetch_add(1, Relaxed)) }).await?;
-                if second.failed > 0 {
-                    return Err(Release::failed(format!("{second:?}")).dead());
-                }
-                job.then("out", [json!([first, second.value, second.skipped, step]).to_string()]);
-                Ok(Value::Null)
+    let _log = run_logged(Worker::new(client.clone(), ["top"]), move |job| {
+        let steps = steps.clone();
+        async move {
+            let child = |n| part(n).key("same");
+            job.spawn(Spawn::new("first", "parts"), 0..2, child).await?;
+            let first = job.join::<Option<u64>>().await?;
+            job.spawn(Spawn::new("second", "parts"), 2..4, child).await?;
+            let second = job.join_allowing_failures::<u64>().await?;
+            let step = job.step("count", async { Ok(steps.fetch_add(1, Relaxed)) }).await?;
+            if second.failed > 0 {
+                return Err(Release::failed(format!("{second:?}")).dead());
             }
-        });
+            job.then("out", [json!([first, second.value, second.skipped, step]).to_string()]);
+            Ok(Value::Null)
+        }
+    });
     client.send_jobs("top", ["{}"]).await.unwrap();
     let finish = async |label: &str| {
         let (lease, result) =

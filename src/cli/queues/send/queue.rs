@@ -11,8 +11,9 @@ use super::{Input, Target, mistakes};
 use crate::cli::exit::Exit;
 use crate::cli::queues::key::holders;
 use crate::cli::queues::{jobs, named, print, queue_name, tell};
-use crate::client::{Client, NewJob, Push, push_request};
+use crate::client::{Client, NewJob, push_request};
 use crate::model::text::shown_apart;
+use crate::net::proto::PushRequest;
 use crate::net::proto::PushResponse;
 
 /// How long the question for a key's holder may take. During an upgrade it is refused until the timeout.
@@ -65,13 +66,13 @@ struct Queue {
 
 impl Target for Queue {
     const COMMAND: &str = "send";
-    type Request = Push;
+    type Request = PushRequest;
 
     fn name(&self) -> &str {
         &self.name
     }
 
-    fn request(&self, items: &[NewJob]) -> Push {
+    fn request(&self, items: &[NewJob]) -> PushRequest {
         push_request(&self.name, items.iter().cloned())
     }
 

@@ -252,7 +252,7 @@ mod tests {
             let Batch { first, items, .. } = batch?;
             Some((
                 first,
-                push_request("q", items).0.items.iter().map(|item| item.body.len()).collect(),
+                push_request("q", items).items.iter().map(|item| item.body.len()).collect(),
             ))
         };
         let body = |length| OsString::from("x".repeat(length));
