@@ -20,6 +20,7 @@ def test_both_clients_have_every_call_of_both_services():
     calls = [name for name, (path, _) in pb.METHODS.items() if re.search(r"\.(Queues|FTQueue)/", path)]
     assert len(calls) >= 23
     calls.remove("ChangeFlow")
+    calls.remove("CheckRelease")
     for call in [*calls, "CancelFlow", "RetryFlow"]:
         name = re.sub(r"(?<=[a-z])(?=[A-Z])", "_", call).lower()
         assert getattr(ftqueue.Client, name).__doc__

@@ -137,36 +137,6 @@ def test_a_token_without_tls_goes_only_to_the_given_endpoints(token):
     assert (learned, len(other.requests)) == (([], 0) if token else ([other.endpoint], 1))
 
 
-def old_replica():
-    """It ignores the fields that release 0.2.0 lacks."""
-    return Fake(
-        Push=lambda _: pb.PushResponse(ids=[99]),
-        SetQueue=lambda _: pb.SetQueueResponse(queue=pb.Queue(name="q")),
-        Receive=lambda _: pb.ReceiveResponse(),
-        Ack=lambda request: pb.AckResponse(lost=request.leases),
-    )
-
-
-def test_an_old_replica_never_swallows_options_settings_or_acks():
-    with old_replica() as old:
-        client = ftqueue.Client(old.endpoint)
-        assert client.send("q", "x") == 99
-        assert client.set_queue("q", paused=True).policy is None
-        with pytest.raises(ftqueue.Unsupported, match="upgrade all replicas"):
-            client.send("q", "x", delay=0)
-        with pytest.raises(ftqueue.Unsupported, match="policy"):
-            client.set_queue("q", max_items=0)
-        assert client.receive("q", acks=[5], wait=600).lost == [5]
-        assert old.requests[-2].HasField("wait") and old.requests[-2].wait.ToNanoseconds() == 0
-
-
-def test_a_new_replica_steps_in_for_an_old_one(cluster):
-    with old_replica() as old:
-        endpoints = [old.endpoint, cluster.endpoints[0]]
-        assert ftqueue.Client(endpoints, timeout=30).send("q", "x", key="k") == 1
-        assert ftqueue.Client(endpoints, timeout=30).set_queue("q", max_items=5).policy.max_items == 5
-
-
 @pytest.mark.parametrize("is_same_cluster", [True, False])
 def test_a_client_follows_the_cluster_to_a_new_replica(cluster, is_same_cluster):
     incarnation = int(cluster.client().status()["incarnation"]) + (not is_same_cluster)

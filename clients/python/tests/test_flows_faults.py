@@ -194,41 +194,20 @@ def test_a_whole_flow_is_cancelled_and_retried(cluster, client, app, echo):
         job.spawn("below", tree if n > 2 else echo, [{"n": n - 1}] * 2)
         return sum(job.join())
 
-    def deny(request, send):
-        raise Refusal("PERMISSION_DENIED", "RIGHT_MISSING")
-
     id, other = tree.send(3), tree.send(2)
     cluster.run(app, queues=["trees"])
     top = ftqueue.JobId("trees", id)
     assert [job.parent for job in client.find_items("trees", ftqueue.Filter(parent=top))] == [top, top]
     assert client.get_queue("trees").waiting_parents == 4
 
-    def too_old(request, send):
-        raise Refusal("UNIMPLEMENTED", "")
-
-    with proxy(cluster, FindItems=deny, ChangeFlow=too_old), pytest.raises(ftqueue.Denied, match="2 children of job 1"):
-        app.client.cancel_flow("trees", id)
-    assert client.cancel_flow("trees", id) == 6
+    assert client.cancel_flow("trees", id) == 7
     cluster.run(app)
     assert (tree.result(other), tree.status(id).error) == (2, "cancelled")
-    with proxy(cluster, ChangeFlow=too_old):
-        assert app.client.retry_flow("trees", id) == 7
+    assert client.retry_flow("trees", id) == 7
     cluster.run(app)
     assert tree.result(id) == 4
     with pytest.raises(ftqueue.NotFound):
         client.cancel_flow("trees", id)
-
-
-def test_a_cancel_by_key_reaches_all_its_jobs_at_an_older_replica(cluster, client, app):
-    def too_old(request, send):
-        raise Refusal("UNIMPLEMENTED", "")
-
-    task = app.task(lambda job: None, name="sync", key="7")
-    task.send()
-    assert client.receive("default")
-    task.send()
-    with proxy(cluster, ChangeFlow=too_old):
-        assert task.cancel(key="7") == 2
 
 
 def test_a_handler_of_dead_letters_need_not_repeat_their_steps(cluster, client, app):

@@ -4,11 +4,10 @@ import asyncio
 from datetime import UTC, datetime, timedelta
 
 import pytest
-from support import Fake, Refusal, counts, forward, refuse
+from support import Fake, Refusal, counts, forward
 
 import ftqueue
 from ftqueue import Filter, Key, NewItem
-from ftqueue._plain import pb
 
 pytestmark = pytest.mark.ftqueue(replicas=1)
 
@@ -163,25 +162,3 @@ def test_sends_tasks_follow_ups_and_schedules_can_replace(client):
     app.run(queues=["default"], until_empty=True)
     assert bodies(client.list_items("index")) == ['{"n":3}']
     assert client.list_schedules("index")[0].item.replace
-
-
-def test_a_replica_that_would_ignore_replace_never_gets_it(cluster):
-    item = NewItem("x", key="k", replace=True)
-    with Fake(Commit=lambda _: pb.CommitResponse(ids=[99]), SetSchedule=lambda _: pb.SetScheduleResponse()) as old:
-        client = ftqueue.Client(old.endpoint)
-        for call in (
-            lambda: client.push("q", ["plain", item]),
-            lambda: client.commit([5], {"other": ["plain"], "q": [item]}),
-            lambda: client.set_schedule("q", "s", "@daily", item),
-        ):
-            with pytest.raises(ftqueue.Unsupported, match="the option replace.*outcome not_executed"):
-                call()
-        assert ftqueue.Client([old.endpoint, cluster.endpoints[0]], timeout=30).push("q", [item]) == [1]
-        assert old.requests == []
-        assert client.send("q", "x", key="k") == 99
-
-
-def test_a_push_that_fails_at_the_check_for_replace_was_not_executed():
-    with Fake(CheckLeases=refuse("UNAVAILABLE", "NO_VIEW")) as fake, pytest.raises(ftqueue.Unavailable) as raised:
-        ftqueue.Client(fake.endpoint, timeout=1).send("q", "x", key="k", replace=True)
-    assert raised.value.outcome == "not_executed"

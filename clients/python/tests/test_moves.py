@@ -8,7 +8,6 @@ from support import Fake, counts, forward
 
 import ftqueue
 from ftqueue import Moved, NewItem, Source
-from ftqueue._plain import pb
 
 pytestmark = pytest.mark.ftqueue(replicas=1)
 
@@ -108,22 +107,3 @@ def test_annotations_change_key_by_key_if_the_condition_holds(client):
         client.set_queue("q", must_be_new=True, annotations={"owner": "eve"})
     client.set_queue("q", must_exist=True, annotations={"old": None, "empty": ""})
     assert client.get_annotations("q") == {"owner": "ada", "empty": ""}
-
-
-@pytest.mark.parametrize(
-    ("given", "is_sent"),
-    [
-        ({"key_window": 60}, True),
-        ({"dead_queue": "failed"}, True),
-        ({"annotations": {"a": "b"}}, False),
-        ({"annotations": {"a": None}}, False),
-        ({"must_exist": True}, False),
-        ({"must_be_new": True}, False),
-    ],
-)
-def test_a_replica_of_release_0_3_0_swallows_nothing(given, is_sent):
-    answer = pb.SetQueueResponse(queue=pb.Queue(name="q", policy=pb.Policy(max_items=0)))
-    with Fake(SetQueue=lambda _: answer) as old, ftqueue.Client(old.endpoint, timeout=60) as client:
-        with pytest.raises(ftqueue.Unsupported, match="upgrade all replicas"):
-            client.set_queue("q", **given)
-        assert bool(old.requests) == is_sent

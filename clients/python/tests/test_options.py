@@ -1,14 +1,12 @@
 """The client follows the options in proto/."""
 
 import contextlib
-import re
 
 import pytest
 from support import Fake, Refusal
 
 import ftqueue
-from ftqueue._plain import older, pb
-from ftqueue._plain.calls import CALLS
+from ftqueue._plain import pb
 
 
 @pytest.mark.parametrize(
@@ -33,19 +31,8 @@ def test_a_try_of_unknown_outcome_is_repeated_only_if_that_is_safe(method, call,
             raise Refusal("UNAVAILABLE", "NO_VIEW", outcome="unknown")
         return pb.METHODS[method][1]()
 
-    others = {"GetQueue": lambda _: pb.GetQueueResponse(), "CheckLeases": lambda _: pb.CheckLeasesResponse()}
+    others = {"GetQueue": lambda _: pb.GetQueueResponse()}
     ends = pytest.raises(ftqueue.Unavailable) if tries == 1 else contextlib.nullcontext()
     with Fake(**others, **{method: fail_once}) as fake, ftqueue.Client(fake.endpoint, timeout=60) as client, ends:
         call(client)
     assert len(seen) == tries
-
-
-def test_the_probe_is_as_new_as_the_fields_that_need_it():
-    releases = re.findall(r"\d+\.\d+\.\d+", str([call.ignorable for call in CALLS.values()]))
-    assert all(CALLS[older.PROBES[release][0]].since >= release for release in releases)
-
-
-def test_a_replica_that_would_ignore_a_cause_gets_no_search():
-    calls = {"CheckLeases": lambda _: pb.CheckLeasesResponse(), "FindItems": lambda _: pb.FindItemsResponse()}
-    with Fake(**calls) as fake, pytest.raises(ftqueue.Unsupported, match="cause"):
-        ftqueue.Client(fake.endpoint, timeout=60).change_items("q", "remove", ftqueue.Filter(cause="expired"))

@@ -8,7 +8,6 @@ from support import Fake, counts, forward, refuse, until
 
 import ftqueue
 from ftqueue import NewItem, Published, Subscription
-from ftqueue._plain import pb
 
 pytestmark = pytest.mark.ftqueue(replicas=1)
 
@@ -64,26 +63,3 @@ def test_old_items_and_idle_queues_go(client):
     client.send("aged", "x")
     until(lambda: [(queue.name, queue.ready) for queue in client.list_queues()] == [("aged", 0)])
     assert client.set_queue("aged", max_age=0).policy.max_age == 0
-
-
-def test_a_replica_of_release_0_3_0_swallows_nothing(cluster, client):
-    def commit(request):
-        message = f"pushes[{len(request.pushes) - 1}].queue has 0 bytes, but a name has 1 to 100"
-        refuse("INVALID_ARGUMENT", "FIELD_OUT_OF_RANGE", message=message)(request)
-
-    answer = pb.SetQueueResponse(queue=pb.Queue(name="q", policy=pb.Policy(max_items=0)))
-    with Fake(Commit=commit, SetQueue=lambda _: answer) as old, ftqueue.Client(old.endpoint) as only_old:
-        for call in (
-            lambda client: client.set_queue("q", max_age=600),
-            lambda client: client.set_queue("q", max_idle=600),
-            lambda client: client.subscribe("q", "t"),
-            lambda client: client.publish("t", "a"),
-            lambda client: client.commit(pushes={"other": ["x"]}, publishes={"t": ["b"]}),
-        ):
-            with pytest.raises(ftqueue.Unsupported, match="upgrade all replicas"):
-                call(only_old)
-            with ftqueue.Client([old.endpoint, *cluster.endpoints], timeout=30) as both:
-                call(both)
-        with pytest.raises(ftqueue.InvalidRequest):
-            only_old.commit(pushes={"": ["x"]})
-    assert (client.get_queue("q").policy.max_age, counts(client, "q")[0]) == (600, 2)

@@ -6,7 +6,7 @@ import threading
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from .._plain import convert, older, pb
+from .._plain import convert, pb
 from .._tasks.events import matches
 from ..errors import Error, InvalidRequest, NotFound
 from . import checks, flows, search
@@ -72,9 +72,6 @@ class Replica:
 
     def answer(self, method: str, data: bytes) -> bytes:
         if method not in self._calls:
-            # Before it sends a new field, the client asks whether the replica is new enough.
-            if (method, data) in older.PROBES.values():
-                return b""
             raise unsupported(f"answer {method}")
         request = getattr(pb, f"{method}Request").FromString(data)
         with self.lock:

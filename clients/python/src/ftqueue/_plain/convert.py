@@ -177,7 +177,7 @@ def set_queue(name: str, settings: QueueSettings) -> pb.SetQueueRequest:
     given: dict[str, Any] = {key: value for key, value in settings.items() if value is not None}
     if "rate" in given:
         count, period, burst = rate_parts(given.pop("rate"))
-        # Send these two as max_per_hour. Answers never show them as a rate, which would look like an old replica.
+        # Responses show these two as max_per_hour.
         if count == 0 or (period == 3_600 and not burst):
             if given.setdefault("max_per_hour", count) != count:
                 raise ValueError("max_per_hour differs from rate: give only one of them")

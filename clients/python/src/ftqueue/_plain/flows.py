@@ -7,7 +7,7 @@ from typing import Any
 
 from ..errors import Denied, Error, NotFound, Unsupported
 from ..values import Children, ChildResult, Filter, Item, JobId, NewItem, Progress, ResultPage, Seconds, State
-from . import convert, find, letters, pb, queues, walk
+from . import convert, find, letters, pb, queues
 from .session import Session
 from .steps import Steps
 
@@ -48,7 +48,6 @@ def save(
 
     Raises:
         LeaseLost: The lease no longer counts.
-        Unsupported: The replica is too old for `wait_for`. It has saved the rest, and the lease goes on.
     """
     request = pb.SaveRequest(
         lease=convert.lease(lease),
@@ -63,11 +62,7 @@ def save(
         wait_for=None if wait_for is None else pb.SignalWait(name=wait_for, timeout=convert.duration(timeout)),
         read_signal=read_signal,
     )
-    answer = yield from session.call("Save", request)
-    if wait_for is not None and not answer.waits:
-        message = "the replica does not know signals: upgrade all replicas"
-        raise Unsupported(message, code="UNIMPLEMENTED", reason="REPLICA_TOO_OLD")
-    return convert.children(answer.children)
+    return convert.children((yield from session.call("Save", request)).children)
 
 
 def list_results(session: Session, of: Item | int | JobId, *, after: int = 0, limit: int = 1000) -> Steps[ResultPage]:
@@ -93,12 +88,14 @@ def find_children(
 ) -> Steps[list[Item]]:
     """Lists up to `limit` stored children of a job, in all queues that the caller can read. Dead ones tell why it failed."""
     # Otherwise a missing permission on the parent's queue would look like no children.
-    yield from walk.counts_of(session, parent := JobId(queue, id))
+    with contextlib.suppress(NotFound):
+        yield from queues.get_item(session, queue, id=id)
+    wanted = Filter(parent=JobId(queue, id), state=state)
     found: list[Item] = []
-    for name in (yield from walk.queues_with_children(session)):
-        if (left := limit - len(found)) > 0:
+    for place in (yield from queues.list_queues(session)):
+        if place.children and (left := limit - len(found)) > 0:
             with contextlib.suppress(Denied, NotFound):
-                found += yield from find.find_items(session, name, Filter(parent=parent, state=state), limit=left)
+                found += yield from find.find_items(session, place.name, wanted, limit=left)
     return found
 
 
@@ -201,12 +198,7 @@ def lacks_upgrade(error: Error) -> bool:
 def _change(session: Session, request: pb.ChangeFlowRequest) -> Steps[tuple[int, int]]:
     changed = unreached = skipped = 0
     while True:
-        try:
-            answer = yield from session.call("ChangeFlow", request)
-        except Error as error:
-            if not lacks_upgrade(error) or request.action == request.ACTION_RESTART:
-                raise
-            break
+        answer = yield from session.call("ChangeFlow", request)
         changed += int(answer.jobs + answer.descendants)
         unreached += answer.unreached
         skipped += answer.skipped
@@ -218,13 +210,3 @@ def _change(session: Session, request: pb.ChangeFlowRequest) -> Steps[tuple[int,
                 )
                 raise Denied(message, code="PERMISSION_DENIED", reason="RIGHT_MISSING")
             return changed, skipped
-    job = yield from queues.get_item(session, request.queue, **which(None if request.key else request.id, request.key))
-    if request.action != request.ACTION_CANCEL:
-        return changed + (yield from walk.retry_flow(session, request.queue, job.id)), skipped
-    ids = {job.id}
-    if request.key:
-        live = Filter(state=("ready", "leased", "delayed"), key=request.key)
-        ids.update(it.id for it in (yield from find.find_items(session, request.queue, live, limit=None)))
-    for id in sorted(ids):
-        changed += yield from walk.cancel_flow(session, request.queue, id)
-    return changed, skipped

@@ -46,7 +46,7 @@ def push_messages(
     ids: list[int | None] = []
     for part, batch in enumerate(convert.batches(items)):
         try:
-            answer = yield from session.call_once(*push_request(queue, batch), request_id, part)
+            answer = yield from session.call_once(*_push_request(queue, batch, request_id), request_id, part)
         except Error as error:
             error.ids = ids
             raise
@@ -54,9 +54,9 @@ def push_messages(
     return ids
 
 
-def push_request(queue: str, items: list[pb.NewItem]) -> tuple[str, pb.PushRequest | pb.CommitRequest]:
-    if any(map(convert.has_options, items)):
-        # A replica of release 0.2.0 would accept a Push and ignore the options. It refuses a Commit.
+def _push_request(queue: str, items: list[pb.NewItem], request_id: str | None) -> tuple[str, object]:
+    if request_id and any(map(convert.has_options, items)):
+        # The cluster stores the kind of call with a request_id, and the first try may come from a process of 0.6.0.
         return "Commit", pb.CommitRequest(pushes=[pb.Batch(queue=queue, items=items)])
     return "Push", pb.PushRequest(queue=queue, items=items)
 
@@ -133,10 +133,10 @@ def receive(
     )
     if leases := _numbers(acks):
         lost = yield from ack(session, leases[convert.MAX_ITEMS :])
-        # This one does not wait, because a replica of release 0.2.0 ignores the acks.
+        # This one does not wait. A failover during a wait would repeat the acks, and report their leases as lost.
         request.acks.extend(leases[: convert.MAX_ITEMS])
         answer = yield from session.call("Receive", request)
-        lost += answer.lost if answer.acks_done else (yield from ack(session, request.acks))
+        lost += answer.lost
         if answer.items or lost or time.monotonic() >= until:
             return Received(map(convert.item, answer.items), lost)
         request.ClearField("acks")
@@ -193,8 +193,7 @@ def release(
 
     Args:
         error: What went wrong. Its first 1,000 bytes are kept.
-        delay: When the next attempt may begin: up to 366 days, or 12 h until all replicas run 0.5.0. By default, as the
-            queue's policy says.
+        delay: When the next attempt may begin: up to 366 days. By default, as the queue's policy says.
         untried: The job was not begun, so this does not count as an attempt.
         dead: Another attempt would not help.
         snooze: The job asks to run later. This is `untried`, but outside a group the item joins the end of the queue.
@@ -227,7 +226,7 @@ def add_tracebacks(session: Session, queue: str, tracebacks: Mapping[str, Leases
             in all.
 
     Returns:
-        False if the replica has dropped them, as in a storm of failures or during an upgrade.
+        False if the replica has dropped them, as in a storm of failures.
     """
     entries = [pb.Traceback(text=text, leases=_numbers(leases)) for text, leases in tracebacks.items()]
     request = pb.AddTracebacksRequest(queue=queue, tracebacks=entries)

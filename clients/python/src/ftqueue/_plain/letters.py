@@ -4,7 +4,7 @@ import contextlib
 import dataclasses
 from collections.abc import Callable
 
-from ..errors import Denied, NotFound, Unsupported
+from ..errors import Denied, NotFound
 from ..values import Item
 from . import convert, pb, queues
 from .session import Session
@@ -17,7 +17,7 @@ _DEPTH = 4
 def places(session: Session, queue: str) -> Steps[list[str]]:
     """The dead-letter queues that can have jobs of a queue, as far as the caller can follow them."""
     found: list[pb.Queue] = []
-    with contextlib.suppress(Denied, NotFound, Unsupported):
+    with contextlib.suppress(Denied, NotFound):
         place = yield from _queue(session, queue)
         while len(found) < _DEPTH and place.policy.dead_queue not in ("", queue, *(it.name for it in found)):
             place = yield from _queue(session, place.policy.dead_queue)
@@ -30,10 +30,10 @@ def locate(
 ) -> Steps[Item | None]:
     """The dead letter that had this id in `queue`, or the newest with this key that has no other scope.
 
-    None also if the caller may not read the dead-letter queue, or if the replica is too old to search it.
+    None also if the caller may not read the dead-letter queue.
     """
     wanted = pb.ItemFilter(source_queue=queue, source_ids=[id] if id else [], key=key)
-    with contextlib.suppress(Denied, NotFound, Unsupported):
+    with contextlib.suppress(Denied, NotFound):
         for place in (yield from places(session, queue)):
             if item := (yield from _search(session, place, wanted, key_scope)):
                 return item
@@ -57,7 +57,7 @@ def cancel(
     wanted = pb.ItemFilter(source_queue=queue, source_ids=[id] if id else [], key=key, states=["STATE_READY"])
     cancelled = 0
     for place in (yield from places(session, queue)) if id or key else ():
-        with contextlib.suppress(Denied, NotFound, Unsupported):
+        with contextlib.suppress(Denied, NotFound):
             search = pb.FindItemsRequest(queue=place, filter=wanted)
             found = yield from queues.list_pages(
                 session, "FindItems", search, None, lambda it: map(convert.item, it.items)

@@ -61,7 +61,7 @@ async def push(
     if len(new) != 1 or new[0].replace or request_id is not None:
         return await run_async(plain.push_messages(session, queue, new, request_id))
     if names.has_free():
-        return [(await _at_once(session, *plain.push_request(queue, new))).ids[0] or None]
+        return [(await _at_once(session, pb.PushRequest(queue=queue, items=new))).ids[0] or None]
     key = (names, asyncio.get_running_loop(), queue)
     lane = _lanes.get(key) or _lanes.setdefault(key, _Lane(key))
     if not (lane.open and lane.open.has_room(new[0])):
@@ -69,18 +69,18 @@ async def push(
     return [await lane.open.join(new[0], session)]
 
 
-async def _at_once(session: Session, method: str, request: pb.PushRequest | pb.CommitRequest) -> Any:
+async def _at_once(session: Session, request: pb.PushRequest) -> Any:
     turns = [time.monotonic()]
     asyncio.get_running_loop().call_soon(lambda: turns.append(time.monotonic()))
     try:
-        return await run_async(session.call_once(method, request))
+        return await run_async(session.call_once("Push", request))
     except Unavailable as error:
         if turns[-1] - turns[0] < _OVERRUN or not request.HasField("request"):
             raise
         first = error
     # The request has kept its name, so it still counts once.
     try:
-        return await run_async(session.call(method, request, deadline=turns[-1] + session.timeout))
+        return await run_async(session.call("Push", request, deadline=turns[-1] + session.timeout))
     except Error as error:
         if first.outcome == "unknown" and error.outcome == "not_executed":
             raise first from None
@@ -209,9 +209,9 @@ class _Merged:
         deadline = max(send.deadline(self._lane.progress) for send in sends)
         for send in sends:
             send.sent_until = deadline
-        method, request = plain.push_request(self._queue, [send.item for send in sends])
+        request = pb.PushRequest(queue=self._queue, items=[send.item for send in sends])
         session = Session(self._session.shared, max(deadline - time.monotonic(), 0))
-        answer = await run_async(session.call_as(name, method, request, deadline))
+        answer = await run_async(session.call_as(name, "Push", request, deadline))
         self._lane.progress = time.monotonic()
         for send, id in zip(sends, answer.ids, strict=True):
             if not send.outcome.done():

@@ -25,7 +25,6 @@ SHARED_KEY = "the schedules %r and %r share the key %r, so one can skip the othe
 _LOOK = 2.0
 # For each client, the queues in which `set_schedule` has warned of a shared key, or cannot list schedules.
 _unchecked = weakref.WeakKeyDictionary[Shared, set[str]]()
-_HIDDEN_IF_OFF = ("exempt_wakes", "keep_arguments")
 
 
 def set_queue(
@@ -50,9 +49,6 @@ def set_queue(
         override: These settings hold until they are cleared, whatever workers declare. A call without it then changes
             only the values that return afterwards.
         clear_overrides: First ends the overrides of these settings, or with `"*"` of all.
-
-    Raises:
-        Unsupported: The replicas are too old for one of the settings. They may have applied the other ones.
     """
     request = convert.set_queue(queue, settings)
     request.must_exist, request.must_be_new = must_exist, must_be_new
@@ -65,32 +61,12 @@ def set_queue(
     request.as_override = override
     names = [clear_overrides] if isinstance(clear_overrides, str) else clear_overrides
     request.clear_overrides.extend(map(convert.override_name, names))
-    answer = yield from session.call("SetQueue", request, lacks=lambda answer: _ignored(request, answer.queue))
-    return convert.queue(answer.queue)
-
-
-def _ignored(request: pb.SetQueueRequest, queue: pb.Queue) -> str | None:
-    """The part of the request that an old replica has ignored."""
-    has_settings = any(request.HasField(name) for name in ("paused", "lease_duration", "max_attempts", "policy"))
-    if request.as_override and has_settings and not queue.HasField("overrides"):
-        return "overrides, so it has stored plain settings"
-    if request.HasField("policy") and not queue.HasField("policy"):
-        return "a queue's policy"
-    policy = queue.overrides.policy if queue.HasField("overrides") and not request.as_override else queue.policy
-    for field, value in request.policy.ListFields():
-        if isinstance(value, pb.Rate) and value.count and value.burst and not getattr(policy, field.name).burst:
-            return "the burst of a rate"
-        # The release is checked before a call with rate_per_group. A response lacks all these when they are off.
-        if field.name == "rate_per_group" or (field.name in _HIDDEN_IF_OFF and not value):
-            continue
-        if not policy.HasField(field.name):
-            return "a rate with this period" if field.name == "rate" else f"the setting {field.name}"
-    return None
+    return convert.queue((yield from session.call("SetQueue", request)).queue)
 
 
 def get_queue(session: Session, queue: str) -> Steps[Queue]:
     """A queue's settings and counts. Raises `NotFound` if there is no such queue."""
-    # Unlike GetQueue, a list works during an upgrade.
+    # Unlike GetQueue, a list is never refused: a queue on which the caller has no permission counts as missing.
     # The queue is listed first under this prefix, unless its name is an integer: those come last.
     limit = None if queue.lstrip("-").isdigit() else 1
     for found in (yield from list_queues(session, queue, limit=limit)):

@@ -2,12 +2,11 @@
 
 import random
 import time
-from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
 from ..errors import Denied, Error, Unavailable, Unsupported
-from . import convert, failure, fork, older, pb
+from . import convert, failure, fork, pb
 from .calls import CALLS
 from .names import Name, Names
 from .replicas import Replicas
@@ -95,20 +94,17 @@ class Session:
         deadline: float | None = None,
         wait: float = 0,
         repeatable: bool = False,
-        lacks: Callable[[Any], str | None] = lambda _: None,
     ) -> Steps[Any]:
         """Tries the replicas in turn until one answers, an error is final, or the deadline passes.
 
         Args:
             wait: How many seconds a Receive asks the replica to wait for items.
             repeatable: Try again after a try of unknown outcome, even if the call's options say that this is unsafe.
-            lacks: Given an answer, names the part of the request that an old replica has ignored, if any.
         """
         replicas = self.shared.connections().replicas
         unanswered = self.shared.connections().unanswered if method == "Receive" else None
         path, answer_class = pb.METHODS[method]
         repeatable = repeatable or CALLS[method].is_repeatable(request)
-        ignorable = CALLS[method].new_field(request)
         wait_ends = time.monotonic() + wait
         deadline = deadline or wait_ends + self.timeout
         error: Error | None = None
@@ -120,11 +116,7 @@ class Session:
 
         while time.monotonic() < deadline:
             link = result = yield from replicas.link(min(deadline, time.monotonic() + self.timeout))
-            if not isinstance(link, Error) and ignorable:
-                left = deadline - time.monotonic()
-                check = older.check(link, ignorable, min(_share(left, replicas), left))
-                result = (yield from replicas.waiting_for(link, check)) or link
-            if not isinstance(link, Error) and not isinstance(result, Error):
+            if not isinstance(link, Error):
                 now = time.monotonic()
                 # After a failure a Receive does not wait for items, because only the client's timeout is left.
                 rest = 0 if failures else max(wait_ends - now, 0)
@@ -139,16 +131,9 @@ class Session:
                 if unanswered:
                     unanswered.end(request, result)
                 if isinstance(result, bytes):
-                    if (answer := failure.decode(answer_class, result)) is None:
-                        result = failure.undecodable(link.endpoint)
-                    elif lacking := lacks(answer):
-                        result = failure.too_old(link.endpoint, lacking)
-                    else:
+                    if (answer := failure.decode(answer_class, result)) is not None:
                         return answer
-                elif isinstance(result, Unsupported):
-                    result = failure.too_old(link.endpoint, f"the call {method}")
-                elif older.lacks_topics(request, result):
-                    result = failure.too_old(link.endpoint, "topics")
+                    result = failure.undecodable(link.endpoint)
             assert isinstance(result, Error)
 
             if result.reason == "REQUEST_FORGOTTEN":
