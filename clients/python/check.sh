@@ -50,7 +50,7 @@ on_python() (
     unset PYTHONPATH
     if ! python_inputs | cmp --silent - "$prefix/packages"; then
         "$prefix/bin/python" -m pip install --quiet --no-compile --root-user-action ignore --constraint <(grep -v '\[' requirements.txt) \
-            pytest pydantic googleapis-common-protos --editable . || exit
+            pytest pydantic --editable . || exit
         python_inputs >"$prefix/packages"
     fi
     "$prefix/bin/python" -m pytest --quiet -p no:cacheprovider tests/test_{platforms,arguments}.py \

@@ -5,16 +5,7 @@ from ftqueue.testing import Cluster
 
 
 @pytest.fixture
-def transport():
-    """`support.both_transports` overrides it."""
-    return "connect"
-
-
-@pytest.fixture
-def cluster(request, monkeypatch, transport):
-    if transport == "grpc":
-        start = Cluster.start
-        monkeypatch.setattr(Cluster, "start", lambda *arguments: start(*arguments, "--no-connect"))
+def cluster(request):
     return request.getfixturevalue("ftqueue_cluster")
 
 

@@ -1,22 +1,21 @@
 import contextlib
+import http.client
+import http.server
+import json
+import socket
+import socketserver
 import subprocess
 import sys
 import textwrap
+import threading
 import time
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-
-import grpc
-import pytest
-from google.protobuf import any_pb2
-from google.rpc import error_details_pb2, status_pb2
 
 from ftqueue._plain import pb
 from ftqueue.testing import redirect_apps
 
 ROOT = Path(__file__).resolve().parents[3]
 TIMEOUT = 60
-both_transports = pytest.mark.parametrize("transport", ["connect", "grpc"])
 
 
 def until(condition):
@@ -50,12 +49,6 @@ def running(*arguments, **options):
             process.kill()
 
 
-def status_bytes(code, reason, metadata):
-    detail = any_pb2.Any()
-    detail.Pack(error_details_pb2.ErrorInfo(domain="ftqueue.v1", reason=reason, metadata=metadata))
-    return status_pb2.Status(code=code.value[0], message="refused", details=[detail]).SerializeToString()
-
-
 @contextlib.contextmanager
 def emptied(cluster):
     """For tests that share a cluster: all apps send to it, and its queues are deleted afterwards."""
@@ -68,42 +61,68 @@ def emptied(cluster):
 
 class Refusal(Exception):
     def __init__(self, code, reason, message="refused", **metadata):
-        self.code, self.reason, self.message, self.metadata = grpc.StatusCode[code], reason, message, metadata
+        self.code, self.reason, self.message, self.metadata = code, reason, message, metadata
 
 
-class Fake(grpc.GenericRpcHandler):
-    """A replica whose calls are these functions of the request. It records the requests, and knows no other call."""
+class Server(socketserver.ThreadingTCPServer):
+    """It serves from its creation on. Its connections end with it."""
+
+    daemon_threads, request_queue_size = True, 128
+
+    def __init__(self, handler):
+        super().__init__(("127.0.0.1", 0), handler)
+        self.endpoint = f"127.0.0.1:{self.server_address[1]}"
+        self._accepted = []
+        threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
+
+    def process_request(self, request, client_address):
+        self._accepted.append(request)
+        super().process_request(request, client_address)
+
+    def handle_error(self, request, client_address):
+        # A caller can leave at any time.
+        if not isinstance(sys.exception(), OSError):
+            super().handle_error(request, client_address)
+
+    def server_close(self):
+        self.shutdown()
+        for connection in self._accepted:
+            with contextlib.suppress(OSError):
+                connection.shutdown(socket.SHUT_RDWR)
+        super().server_close()
+
+
+class Fake(Server):
+    """A replica whose calls are these functions of the request. It records their requests.
+
+    It passes the checks of its health and its release, and knows no other call.
+    """
 
     def __init__(self, **calls):
         self.calls, self.requests = calls, []
-        self._server = grpc.server(ThreadPoolExecutor(4), handlers=[self])
-        self.endpoint = f"127.0.0.1:{self._server.add_insecure_port('127.0.0.1:0')}"
+        super().__init__(_FakeHandler)
 
-    def __enter__(self):
-        self._server.start()
-        return self
-
-    def __exit__(self, *_):
-        self._server.stop(None).wait()
-
-    def service(self, details):
-        name = details.method.rpartition("/")[2]
-        if name == "Check":
-            return grpc.unary_unary_rpc_method_handler(lambda *_: b"\x08\x01")
-        if name not in self.calls:
-            return None
-
-        def handle(data, context):
+    def answer(self, name, data):
+        if name in self.calls:
             request = getattr(pb, f"{name}Request").FromString(data)
             self.requests.append(request)
-            try:
-                return self.calls[name](request).SerializeToString()
-            except Refusal as refusal:
-                status = status_bytes(refusal.code, refusal.reason, refusal.metadata)
-                context.set_trailing_metadata([("grpc-status-details-bin", status)])
-                context.abort(refusal.code, refusal.message)
+            return self.calls[name](request).SerializeToString()
+        if name not in ("Check", "CheckRelease"):
+            raise Refusal("UNIMPLEMENTED", "METHOD_UNKNOWN")
+        return b"\x08\x01" if name == "Check" else b""
 
-        return grpc.unary_unary_rpc_method_handler(handle)
+
+class _FakeHandler(http.server.BaseHTTPRequestHandler):
+    protocol_version, disable_nagle_algorithm = "HTTP/1.1", True
+
+    def do_POST(self):
+        data = self.rfile.read(int(self.headers["content-length"]))
+        try:
+            status, kind, body = 200, "proto", self.server.answer(self.path.rpartition("/")[2], data)
+        except Refusal as refusal:
+            status, kind, body = 500, "json", json.dumps(vars(refusal) | {"code": refusal.code.lower()}).encode()
+        head = f"HTTP/1.1 {status} \r\ncontent-type: application/{kind}\r\ncontent-length: {len(body)}\r\n\r\n"
+        self.wfile.write(head.encode() + body)
 
 
 def refuse(code, reason, **metadata):
@@ -115,5 +134,9 @@ def refuse(code, reason, **metadata):
 
 def forward(endpoint, method, request):
     path, answer = pb.METHODS[method]
-    with grpc.insecure_channel(endpoint) as channel:
-        return answer.FromString(channel.unary_unary(path)(request.SerializeToString(), timeout=TIMEOUT))
+    with contextlib.closing(http.client.HTTPConnection(endpoint, timeout=TIMEOUT)) as connection:
+        connection.request("POST", path, request.SerializeToString(), {"content-type": "application/proto"})
+        if (response := connection.getresponse()).status == 200:
+            return answer.FromString(response.read())
+        error = json.load(response)
+    raise Refusal(error["code"].upper(), error["reason"], error["message"], **error["metadata"])

@@ -9,7 +9,6 @@ import sys
 from datetime import date, timedelta
 from uuid import UUID
 
-import grpc
 import pytest
 import sqlalchemy as sa
 from support import ROOT, TIMEOUT, Refusal, counts, python
@@ -164,8 +163,8 @@ def test_a_subscriber_changes_jobs_without_the_permission_read(shared, topics):
     def change(request, send):
         try:
             return send(request)
-        except grpc.RpcError as error:
-            raise Refusal(error.code().name, "ITEM_NOT_FOUND") from None
+        except Refusal as error:
+            raise Refusal(error.code, "ITEM_NOT_FOUND") from None
 
     app, index, bill = subscriber(topics)
     app.declare()

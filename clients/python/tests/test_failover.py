@@ -1,24 +1,21 @@
 """Replicas that die, hang, refuse, or are old."""
 
 import asyncio
-import random
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-import grpc
 import pytest
-from support import Fake, Refusal, both_transports, counts, forward, refuse, status_bytes, until
+from support import Fake, Refusal, counts, forward, refuse, until
 
 import ftqueue
-from ftqueue._plain import failure, pb, search
+from ftqueue._plain import pb, search
 from ftqueue._plain.settings import Settings
 
-# After recent traffic, gRPC's pings for flow control would find a paused replica too.
+# Seconds without a call, before a replica is paused.
 QUIET = 2
 
 
 @pytest.mark.parametrize("quiet", [0, QUIET])
-@both_transports
 def test_a_paused_replica_costs_under_three_seconds_once(cluster, quiet):
     client = cluster.client(timeout=60)
     client.send("q", "x")
@@ -37,7 +34,6 @@ def test_a_paused_replica_costs_under_three_seconds_once(cluster, quiet):
     assert counts(ftqueue.Client(cluster.endpoints[0], timeout=30), "q")[0] == 2
 
 
-@both_transports
 def test_a_waiting_receive_leaves_a_paused_replica(cluster):
     async def main():
         client = cluster.async_client()
@@ -54,7 +50,6 @@ def test_a_waiting_receive_leaves_a_paused_replica(cluster):
     asyncio.run(main())
 
 
-@both_transports
 def test_a_send_outlasts_a_restart_of_all_replicas_by_host_name(cluster):
     client = ftqueue.Client([endpoint.replace("127.0.0.1", "localhost") for endpoint in cluster.endpoints], timeout=60)
     client.send("q", "x")
@@ -148,14 +143,3 @@ def test_a_client_follows_the_cluster_to_a_new_replica(cluster, is_same_cluster)
         else:
             with pytest.raises(ftqueue.Unavailable, match="REMOVED"):
                 ftqueue.Client(removed.endpoint, timeout=2).send("q", "x")
-
-
-def test_any_bytes_are_safe_as_the_details_of_an_error():
-    chance = random.Random(1)
-    for _ in range(2_000):
-        metadata = {str(chance.random()): "é" * chance.randrange(200) for _ in range(chance.randrange(4))}
-        data = bytearray(status_bytes(grpc.StatusCode.ABORTED, "WHY", metadata))
-        assert failure.error_info(bytes(data)) == ("WHY", metadata)
-        data[chance.randrange(len(data))] = chance.randrange(256)
-        reason, _ = failure.error_info(bytes(data[: chance.randrange(2 * len(data))]))
-        assert isinstance(reason, str)

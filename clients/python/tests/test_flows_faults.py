@@ -38,7 +38,6 @@ def proxy(cluster, **changed):
     """Apps call through it. Each changed call gets the request, and a function that passes it on."""
     calls = {name: functools.partial(forward, cluster.endpoints[0], name) for name in pb.METHODS}
     calls |= {name: functools.partial(call, send=calls[name]) for name, call in changed.items()}
-    calls["MoveItemsById"] = lambda _: pb.MoveItemsByIdResponse()
     with Fake(**calls) as fake, redirect_apps(ftqueue.Client(fake.endpoint, timeout=30)):
         yield fake
 
@@ -134,23 +133,6 @@ def test_a_parent_without_space_for_children_saves_nothing_and_frees_its_slot(cl
     sizes = [sum(len(it.items) for it in each.children) for each in replica.requests if type(each) is pb.SaveRequest]
     job = client.get_item("default", id=id)
     assert set(sizes) == {4, 2, 1} and (job.attempts, job.saved) == (0, None) and "no child fits into" in job.last_error
-
-
-def test_a_replica_of_0_5_0_ignores_no_wait_and_no_handler_silently(cluster, client, app, caplog):
-    def save(request, send):
-        request.ClearField("wait_for")
-        return send(request)
-
-    def set_queue(request, send):
-        request.ClearField("on_failure")
-        return send(request)
-
-    task = app.task(lambda job: job.sleep(0), name="task", on_failure=lambda job, failure, arguments: None)
-    id = task.send()
-    with proxy(cluster, Save=save, SetQueue=set_queue):
-        app.run(until_empty=True)
-    job = client.get_item("default", id=id)
-    assert job.attempts == 0 and "finish the upgrade" in job.last_error and "get no on_failure" in caplog.text
 
 
 def test_a_refused_save_that_is_executed_late_doubles_no_child(cluster, app, echo):

@@ -1,9 +1,7 @@
 """A client in forked processes. Each case is a program of its own, so that pytest is not forked."""
 
-import os
-
 import pytest
-from support import both_transports, counts, python
+from support import counts, python
 
 pytestmark = pytest.mark.ftqueue(replicas=1)
 
@@ -15,16 +13,12 @@ client.send("q", "parent")
 def in_child(function):
     if not (child := os.fork()):
         signal.alarm(40)
-        try:
-            function()
-        except ftqueue.ForkError as error:
-            print(error, flush=True)
+        function()
         os._exit(0)
     assert os.waitpid(child, 0)[1] == 0
 """
 
 
-@both_transports
 def test_children_send_under_names_of_their_own_while_the_parent_calls(client):
     program = """
 done = threading.Event()
@@ -42,8 +36,7 @@ client.send("q", "parent")
     assert counts(client, "q")[0] == 22
 
 
-@both_transports
-def test_a_child_calls_beside_a_waiting_receive_or_says_why_it_cannot(client, transport):
+def test_a_child_calls_beside_a_waiting_receive(client):
     program = """
 (waiting := threading.Thread(target=client.receive, args=["empty"], kwargs={"wait": 50})).start()
 while not client.status().get("open_calls"):
@@ -52,16 +45,8 @@ in_child(lambda: client.send("q", "child"))
 client.send("empty", "x")
 waiting.join()
 """
-    if transport == "connect":
-        assert python(FORKING + program) == ""
-        assert (counts(client, "q")[0], counts(client, "empty")[1]) == (2, 1)
-        return
-    assert (
-        'forked during a call, such as the receive of a worker. Start it with multiprocessing.get_context("spawn")'
-        in python(FORKING + program)
-    )
-    without_support = os.environ | {"GRPC_ENABLE_FORK_SUPPORT": "0"}
-    assert "FORK_SUPPORT is off" in python(FORKING + "in_child(client.status)", env=without_support)
+    assert python(FORKING + program) == ""
+    assert (counts(client, "q")[0], counts(client, "empty")[1]) == (2, 1)
 
 
 def test_sigterm_ends_a_process_that_a_job_has_just_forked(client):

@@ -3,7 +3,7 @@
 import subprocess
 
 import pytest
-from support import TIMEOUT, Fake, both_transports, refuse
+from support import TIMEOUT, Fake, refuse
 
 import ftqueue
 from ftqueue._plain import pb
@@ -11,14 +11,12 @@ from ftqueue._plain import pb
 pytestmark = pytest.mark.ftqueue(replicas=1, secure=True)
 
 
-@both_transports
 def test_credentials_come_from_variables_or_options(cluster):
     assert ftqueue.Client(timeout=30).send("q", "x") == 1
     token = (cluster.folder / "certs" / "admin.token").read_text()
     assert ftqueue.Client(token=token, tls_name="ftqueue", timeout=30).send("q", "x") == 2
 
 
-@both_transports
 def test_a_certificate_names_the_caller(cluster):
     certs = cluster.folder / "certs"
     command = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=billing -days 1"
@@ -36,7 +34,6 @@ def test_a_certificate_names_the_caller(cluster):
     assert (caught.value.reason, caught.value.metadata["caller"]) == ("RIGHT_MISSING", "billing")
 
 
-@both_transports
 def test_wrong_credentials_are_named(cluster):
     with pytest.raises(ftqueue.Denied, match="TLS_REQUIRED, outcome not_executed"):
         cluster.client(tls_ca=None, token_file=None).send("q", "x")
@@ -48,7 +45,6 @@ def test_wrong_credentials_are_named(cluster):
         cluster.client(token_file=cluster.folder / "certs" / "cluster.key", timeout=1).send("q", "x")
 
 
-@both_transports
 def test_a_replaced_token_is_read(cluster, tmp_path):
     file = tmp_path / "token"
     file.write_text("ftq_outdated")

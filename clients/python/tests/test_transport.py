@@ -1,25 +1,26 @@
-"""Connect, its pool of connections, and the change to gRPC."""
+"""Connect and its pool of connections."""
 
 import asyncio
 import contextlib
 import http.server
+import json
 import select
 import socket
-import socketserver
 import threading
 import time
+import urllib.request
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
 import pytest
-from support import Fake, both_transports, counts, python, until
+from support import TIMEOUT, Fake, Server, counts, python, until
 
 import ftqueue
 from ftqueue import Client
-from ftqueue._plain import fork, pb, search
-from ftqueue._plain.transport import connection, dialer, link
+from ftqueue._plain import pb, search
+from ftqueue._plain.transport import connection, dialer
 from ftqueue._plain.transport.pool import MAX_CONNECTIONS
 from ftqueue.testing import Cluster
 
@@ -33,24 +34,11 @@ def address(endpoint: str) -> tuple[str, int]:
     return "127.0.0.1", int(endpoint.rpartition(":")[2])
 
 
-class Server(socketserver.ThreadingTCPServer):
-    daemon_threads, request_queue_size = True, 128
-
-    def __init__(self, handler: Any) -> None:
-        super().__init__(("127.0.0.1", 0), handler)
-        self.endpoint = f"127.0.0.1:{self.server_address[1]}"
-        threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
-
-    def server_close(self) -> None:
-        self.shutdown()
-        super().server_close()
-
-
 class Balancer(Server):
     """Leads each new TCP connection to `target`. It drops all bytes of those in `silent`."""
 
     def __init__(self, target: str) -> None:
-        self.target, self.accepted, self.saw_http_2 = target, 0, False
+        self.target, self.accepted = target, 0
         self.open: set[socket.socket] = set()
         self.silent: set[socket.socket] = set()
         super().__init__(self._relay)
@@ -60,7 +48,6 @@ class Balancer(Server):
         self.open.add(near)
         with contextlib.suppress(OSError), socket.create_connection(address(self.target)) as far:
             while data := (source := select.select([near, far], [], [])[0][0]).recv(1 << 16):
-                self.saw_http_2 |= data.startswith(b"PRI ")
                 if near not in self.silent:
                     (far if source is near else near).sendall(data)
         self.open.remove(near)
@@ -86,19 +73,48 @@ def responding(response: bytes, paths: list[str], beat: bytes = BEAT, after: flo
     return Server(Handler)
 
 
-@both_transports
-def test_grpc_is_imported_only_if_a_replica_needs_it(cluster: Cluster, transport: str) -> None:
+def test_the_package_needs_no_grpc(cluster: Cluster) -> None:
     program = """
-        import asyncio, sys, ftqueue
-        app = ftqueue.App(sys.argv[1:], timeout=30)
-        task = app.task(lambda job: None)
-        task.send()
-        asyncio.run(task.send_async())
-        app.run(until_empty=True)
-        print("grpc" in sys.modules)
+        import asyncio, sys
+        sys.modules["grpc"] = None
+        import ftqueue
+
+        async def main():
+            client = ftqueue.AsyncClient(timeout=30)
+            waiting = asyncio.gather(*(client.receive("q", wait=30) for _ in range(40)))
+            while int((await client.status()).get("open_calls", 0)) < 40 and not waiting.done():
+                await asyncio.sleep(0.01)
+            await client.push("q", ["x"] * 40)
+            print(sum(map(len, await waiting)))
+
+        asyncio.run(main())
     """
-    with Server(lambda *_: None) as proxy_without_replica:
-        assert python(program, proxy_without_replica.endpoint, *cluster.endpoints) == f"{transport == 'grpc'}\n"
+    assert python(program) == "40\n"
+
+
+def assert_refused_at_once(client: Client, cure: str) -> None:
+    began = time.monotonic()
+    with pytest.raises(ftqueue.Unsupported, match=cure) as caught:
+        client.send("q", "x")
+    assert (caught.value.reason, caught.value.outcome) == ("CONNECT_DISABLED", "not_executed")
+    assert time.monotonic() - began < TIMEOUT / 4
+
+
+def test_a_replica_without_connect_is_named_at_once_or_passed_by(cluster: Cluster) -> None:
+    cluster.kill(0)
+    cluster.start(0, "--no-connect")
+    until(lambda: "--no-connect" in str(pytest.raises(ftqueue.Error, cluster.client(timeout=1).status).value))
+    assert_refused_at_once(cluster.client(timeout=TIMEOUT), "--no-connect.*start the replica without that flag")
+    with Cluster(1) as other:
+        assert Client([*cluster.endpoints, *other.endpoints], timeout=TIMEOUT).send("q", "x") == 1
+
+
+@pytest.mark.parametrize(
+    "response", [b"\0\0\0\x04\0\0\0\0\0", b"HTTP/1.1 415 No\r\nContent-Length: 0\r\n\r\n"], ids=["HTTP/2", "415"]
+)
+def test_a_proxy_that_takes_only_grpc_is_named_at_once(response: bytes) -> None:
+    with Server(lambda caller, *_: caller.recv(1 << 16) and caller.sendall(response)) as proxy:
+        assert_refused_at_once(Client(proxy.endpoint, timeout=TIMEOUT), "takes only gRPC.*needs HTTP/1.1")
 
 
 def test_a_burst_has_few_connections_and_gives_them_back(balancer: Balancer) -> None:
@@ -111,16 +127,18 @@ def test_a_burst_has_few_connections_and_gives_them_back(balancer: Balancer) -> 
         ids = [id for some in loops.map(lambda _: asyncio.run(burst()), range(3)) for id in some]
     assert sorted(ids) == list(range(1, 601))
     # One more can be open to learn the endpoints.
-    assert 1 < len(balancer.open) <= MAX_CONNECTIONS + 1 and not balancer.saw_http_2
+    assert 1 < len(balancer.open) <= MAX_CONNECTIONS + 1
     until(lambda: len(balancer.open) == 1)
     client.close()
     until(lambda: not balancer.open)
 
 
-def test_many_waiting_receives_share_a_connection_and_starve_no_call(balancer: Balancer) -> None:
+def test_many_waiting_receives_hold_up_no_call(balancer: Balancer) -> None:
     async def main() -> None:
         client = ftqueue.AsyncClient(balancer.endpoint, timeout=30, failover_after=30)
         waiting = [asyncio.create_task(client.receive(f"q{at}", wait=600)) for at in range(3 * MAX_CONNECTIONS)]
+        while int((await client.status()).get("open_calls", 0)) < len(waiting):
+            await asyncio.sleep(0.01)
         while waiting:
             await client.send(f"q{len(waiting) - 1}", "x")
             assert len(await asyncio.wait_for(waiting.pop(), 30)) == 1
@@ -129,17 +147,55 @@ def test_many_waiting_receives_share_a_connection_and_starve_no_call(balancer: B
     asyncio.run(main())
 
 
-def test_a_crowded_replica_gets_one_connection_from_a_client(cluster: Cluster, balancer: Balancer) -> None:
-    with contextlib.ExitStack() as others, Client(balancer.endpoint, timeout=30) as client:
-        client.send("q", "x")
-        # Half of what a replica with 256 MiB allows.
-        for _ in range(256):
-            other = others.enter_context(socket.create_connection(address(cluster.endpoints[0])))
-            other.sendall(b"GET /health HTTP/1.1\r\nHost: localhost\r\n\r\n")
-            assert other.recv(1)
-        with ThreadPoolExecutor(8) as threads:
-            assert sorted(threads.map(lambda _: client.send("q", "x"), range(200))) == list(range(2, 202))
-        until(lambda: balancer.saw_http_2 and len(balancer.open) == 1)
+def test_a_receive_does_not_queue_behind_other_calls() -> None:
+    goes_on = threading.Event()
+    calls = {
+        "Renew": lambda _: goes_on.wait(TIMEOUT) and pb.RenewResponse(),
+        "Receive": lambda _: pb.ReceiveResponse(items=[pb.Item(id=7)]),
+    }
+    with Fake(**calls) as fake, ThreadPoolExecutor(2 * MAX_CONNECTIONS) as threads:
+        client = Client(fake.endpoint, timeout=10 * TIMEOUT)
+        renewals = [threads.submit(client.renew, [1]) for _ in range(2 * MAX_CONNECTIONS)]
+        until(lambda: len(fake.requests) == MAX_CONNECTIONS)
+        assert [item.id for item in client.receive("q")] == [7]
+        assert not any(renewal.done() for renewal in renewals)
+        goes_on.set()
+
+
+def test_receives_give_way_if_the_replica_has_no_more_connections(cluster: Cluster) -> None:
+    client, quota = cluster.client(timeout=10), {"resource": "connections", "holder": "127.0.0.1", "limit": 6}
+    url = f"http://{cluster.endpoints[0]}/ftqueue.v1.FTQueueAdmin/SetQuota"
+    with ThreadPoolExecutor(12) as threads, client:
+        waiting = [threads.submit(client.receive, "q", wait=600) for _ in range(12)]
+        until(lambda: int(cluster.client().status().get("open_calls", 0)) == 12)
+        request = urllib.request.Request(url, json.dumps(quota).encode(), {"content-type": "application/json"})
+        urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=TIMEOUT).close()
+        # The replica has closed the others, whose receives come again.
+        until(lambda: int(client.status().get("open_calls", 0)) <= 6)
+        for _ in range(20):
+            client.send("other", "x")
+            time.sleep(0.1)
+        client.push("q", ["x"] * 12)
+        assert [len(each.result(TIMEOUT)) for each in waiting] == [1] * 12
+
+
+def test_receives_leave_half_of_the_open_files(cluster: Cluster) -> None:
+    program = """
+        import asyncio, resource, ftqueue
+        resource.setrlimit(resource.RLIMIT_NOFILE, (200, 200))
+
+        async def main():
+            client = ftqueue.AsyncClient(timeout=30)
+            waiting = asyncio.gather(*(client.receive("q", wait=50) for _ in range(250)))
+            while int((await client.status()).get("open_calls", 0)) < 100:
+                await asyncio.sleep(0.01)
+            open(ftqueue.__file__).close()
+            await client.push("q", ["x"] * 250)
+            print(sum(map(len, await waiting)))
+
+        asyncio.run(main())
+    """
+    assert python(program) == "250\n"
 
 
 def test_a_plain_call_in_a_coroutine_does_not_wait_for_the_tasks_that_it_blocks(client: Client) -> None:
@@ -230,32 +286,6 @@ def test_the_last_good_token_outlasts_its_file(tmp_path: Path, caplog: pytest.Lo
             client.delete_queue("q")
             client.delete_queue("q")
             assert caplog.text.count("last good token") == times
-
-
-def test_a_fork_error_keeps_the_unknown_outcome_of_an_earlier_try(monkeypatch: pytest.MonkeyPatch) -> None:
-    exchange = connection.Connection.exchange
-
-    def crowding(self: connection.Connection, request: bytes, deadline: float) -> Any:
-        if b"/Receive" in request:
-            monkeypatch.setattr(link, "MAX_RECEIVES", 0)
-            monkeypatch.setattr(fork._calls, "problem", "it was forked")
-        return exchange(self, request, deadline)
-
-    monkeypatch.setattr(connection.Connection, "exchange", crowding)
-    with responding(b"", []) as server, pytest.raises(ftqueue.ForkError) as caught:
-        Client(server.endpoint, timeout=30, failover_after=30).receive("q", wait=0)
-    assert caught.value.outcome == "unknown"
-
-
-def test_an_unrepeatable_call_is_sent_once_when_an_old_replica_takes_over(cluster: Cluster, balancer: Balancer) -> None:
-    client = Client(balancer.endpoint, timeout=30)
-    client.send("q", "x")
-    with Fake(DeleteQueue=lambda _: pb.DeleteQueueResponse()) as old:
-        cluster.kill(0)
-        until(lambda: not balancer.open)
-        balancer.target = old.endpoint
-        client.delete_queue("q")
-        assert len(old.requests) == 1
 
 
 @pytest.mark.parametrize(

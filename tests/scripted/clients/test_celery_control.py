@@ -5,14 +5,11 @@ import json
 import signal
 import subprocess
 import urllib.request
-from concurrent.futures import ThreadPoolExecutor
 
 import ftqueue
-import grpc
 import pytest
 from celery_site import Site
 from dev_cluster import DevCluster
-from ftqueue._plain import pb
 from kombu import Connection, Exchange, Queue
 from kombu.exceptions import OperationalError
 from ports import free_base_port
@@ -263,40 +260,3 @@ def test_a_secured_cluster_needs_the_documented_rights_only_for_control_and_even
             return site.app.control.ping(limit=1)
 
     wait_for("an answer", answers)
-
-
-class OldReplica(grpc.GenericRpcHandler):
-    """Passes calls on to a replica, but knows no topics, max_age or max_idle, as release 0.3.0."""
-
-    def __init__(self, channel):
-        self._channel = channel
-
-    def service(self, details):
-        name = details.method.rpartition("/")[2]
-
-        def forward(data, context):
-            if name == "Commit" and any(batch.topic for batch in pb.CommitRequest.FromString(data).pushes):
-                context.abort(grpc.StatusCode.INVALID_ARGUMENT, "pushes[0].queue is empty")
-            if name == "SetQueue":
-                request = pb.SetQueueRequest.FromString(data)
-                request.policy.ClearField("max_age")
-                request.policy.ClearField("max_idle")
-                data = request.SerializeToString()
-            try:
-                return self._channel.unary_unary(details.method)(data, timeout=context.time_remaining())
-            except grpc.RpcError as error:
-                context.abort(error.code(), error.details())
-
-        is_new = name in ("Publish", "Subscribe", "Unsubscribe")
-        return None if is_new else grpc.unary_unary_rpc_method_handler(forward)
-
-
-def test_a_cluster_of_the_last_release_runs_tasks_and_keeps_no_queues_of_control(site):
-    channel = site.cleanup.enter_context(grpc.insecure_channel(site.replicas.endpoints[0]))
-    server = grpc.server(ThreadPoolExecutor(16), handlers=[OldReplica(channel)])
-    site.broker = f"ftqueue://127.0.0.1:{server.add_insecure_port('127.0.0.1:0')}/{site.name}"
-    server.start()
-    site.cleanup.callback(server.stop, None)
-    site.configure(result_backend="rpc://")
-    works_without_topics(site, "REPLICA_TOO_OLD")
-    assert list(site.queues()) == ["celery"]

@@ -21,7 +21,6 @@ from .client import AsyncClient, Client
 from .errors import (
     Denied,
     Error,
-    ForkError,
     Full,
     InvalidRequest,
     LeaseLost,
@@ -78,7 +77,6 @@ __all__ = [
     "Failure",
     "Filter",
     "FlowError",
-    "ForkError",
     "Full",
     "Hook",
     "InvalidRequest",

@@ -12,7 +12,7 @@ class Error(Exception):
     Attributes:
         code: The name of the gRPC code, such as `NOT_FOUND`.
         reason: The replica's reason, such as `QUEUE_NOT_FOUND`. The client's own reasons are `NOT_CONNECTED`,
-            `CONNECTION_LOST`, `NO_ANSWER`, `NOT_SENT`, `CLOSED`, `REPLICA_TOO_OLD` and `FORKED`.
+            `CONNECTION_LOST`, `NO_ANSWER`, `NOT_SENT`, `CLOSED`, `REPLICA_TOO_OLD` and `CONNECT_DISABLED`.
         outcome: What became of the request, over all its tries. `executed` means that this error is its answer, and
             it changed nothing. Only `unknown` means that it may have changed something.
         metadata: The replica's details, such as `limit`.
@@ -75,8 +75,4 @@ class Denied(Error):
 
 
 class Unsupported(Error):
-    """The replicas are of a release that lacks this call or setting."""
-
-
-class ForkError(Error):
-    """gRPC cannot work in this process, because it was forked. The message says what to change."""
+    """The cluster has not finished its upgrade to this library's release, or a replica or a proxy takes only gRPC."""

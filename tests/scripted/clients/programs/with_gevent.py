@@ -19,14 +19,14 @@ def until_calls_wait(count):
 
 
 def check(queue):
-    # More connections than gevent's own pool has threads.
-    clients = 12 * [client] + [ftqueue.Client(timeout=30) for _ in range(12)]
+    # More than a client has connections for its other calls, and than gevent's own pool has threads.
+    clients = 50 * [client] + [ftqueue.Client(timeout=30) for _ in range(12)]
     receivers = [gevent.spawn(one.receive, queue, wait=600) for one in clients]
-    until_calls_wait(24)
+    until_calls_wait(62)
     receivers.pop(0).kill()
-    until_calls_wait(23)
+    until_calls_wait(61)
     gevent.joinall([gevent.spawn(client.send, queue, "x") for _ in receivers], raise_error=True)
-    assert [len(receiver.get()) for receiver in receivers] == 23 * [1]
+    assert [len(receiver.get()) for receiver in receivers] == 61 * [1]
 
 
 with gevent.Timeout(60):
@@ -41,4 +41,3 @@ with gevent.Timeout(60):
     # A call in flight must not keep the program from ending.
     gevent.spawn(client.receive, "empty", wait=600)
     until_calls_wait(1)
-print("done by", "gRPC" if "grpc" in sys.modules else "Connect", flush=True)

@@ -6,6 +6,7 @@ from typing import Any, NoReturn, Self, cast
 from .._plain.names import Names
 from .._plain.session import Session
 from .._plain.steps import Steps, T, Wait
+from .._plain.transport.waits import Waits
 from .._plain.unanswered import Unanswered
 from ..client import Client
 from ..errors import Error
@@ -46,6 +47,7 @@ class _Wire:
         self._replica = replica
         self.names = Names()
         self.unanswered = Unanswered()
+        self.waits = Waits()
         self.replicas = self
 
     @property
@@ -69,7 +71,7 @@ class _Wire:
     def close(self) -> None:
         pass
 
-    def call(self, path: str, request: bytes, timeout: float) -> Steps[bytes | Error]:
+    def call(self, path: str, request: bytes, timeout: float, waits: Waits | None) -> Steps[bytes | Error]:
         result: bytes | Error
         try:
             result = self._replica.answer(path.rpartition("/")[2], request)

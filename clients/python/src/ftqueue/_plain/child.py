@@ -6,8 +6,6 @@ import subprocess
 import sys
 from pathlib import Path
 
-from . import green
-
 # The first argument of a frozen program that must act as such a child. `pyinstaller/` looks for it.
 FLAG = "--ftqueue-child"
 # The child must outlast the signals that begin a worker's shutdown, also if they go to the whole process group.
@@ -28,17 +26,7 @@ def start(module: str, *files: int, stdin: int, stdout: int | None = None) -> "s
     Raises:
         RuntimeError, OSError: No program can do that.
     """
-    command = _command(module, files)
-    if not (green.is_patched() and os.name == "posix"):
-        return subprocess.Popen(command, stdin=stdin, stdout=stdout, pass_fds=files)
-
-    def inherit() -> None:
-        # This runs after the fork, so it must take no lock.
-        for file in files:
-            os.set_inheritable(file, True)
-
-    # gevent makes a full fork, in which gRPC starts its threads again. They abort if their files are closed.
-    return subprocess.Popen(command, stdin=stdin, stdout=stdout, close_fds=False, preexec_fn=inherit)  # noqa: PLW1509
+    return subprocess.Popen(_command(module, files), stdin=stdin, stdout=stdout, pass_fds=files)
 
 
 def _command(module: str, files: tuple[int, ...]) -> list[str]:

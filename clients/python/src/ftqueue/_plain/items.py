@@ -1,5 +1,6 @@
 """The calls of producers and workers. Each becomes a method of `Client` and of `AsyncClient`."""
 
+import random
 import time
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Unpack
@@ -8,11 +9,13 @@ from ..errors import Error
 from ..values import Item, ItemOptions, NewItem, Received, Seconds
 from . import convert, pb
 from .session import Session
-from .steps import Steps
+from .steps import Steps, Wait
 
 Leases = Iterable[Item | int]
 # A replica lets one Receive wait for 54 s at most.
 _LONGEST_WAIT = 40.0
+# The most seconds between two tries of a Receive that cannot wait.
+_POLL = 1.0
 
 
 def send(
@@ -143,9 +146,12 @@ def receive(
     while True:
         rest = min(max(until - time.monotonic(), 0), _LONGEST_WAIT)
         request.wait.FromSeconds(0)
-        answer = yield from session.call("Receive", request, wait=rest)
+        with session.shared.connections().waits.place() as can_wait:
+            answer = yield from session.call("Receive", request, wait=rest if can_wait else 0)
         if answer.items or time.monotonic() >= until - 0.005:
             return Received(map(convert.item, answer.items))
+        if not can_wait:
+            yield Wait(min(random.uniform(0.5, 1) * _POLL, rest))
 
 
 def ack(session: Session, leases: Leases) -> Steps[list[int]]:

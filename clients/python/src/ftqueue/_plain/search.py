@@ -3,23 +3,21 @@
 import functools
 import queue
 import threading
-import time
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from google.protobuf.json_format import MessageToDict
 
-from ..errors import Error, ForkError
+from ..errors import Error, Unsupported
 from . import failure, pb
 from .settings import Settings, is_endpoint
-from .steps import T, run
+from .steps import run
 from .transport.dialer import Address, Dialer, resolve
-from .transport.link import Link, has_imported_since
+from .transport.link import Link
 
 # How many seconds an endpoint or an address has before the next one is tried in parallel, as in RFC 8305.
 _HEAD_START = 0.25
 _SERVING = b"\x08\x01"
-_UNREACHED = ("NOT_CONNECTED", "NOT_SENT", "CONNECTION_LOST", "NO_ANSWER", "FORKED")
 
 
 class _Found(NamedTuple):
@@ -32,7 +30,7 @@ def connect(endpoints: list[str], settings: Settings) -> Link | Error:
     found = _race([(each, functools.partial(_at_endpoint, each, settings)) for each in endpoints], settings)
     if isinstance(found, _Found):
         return found.link
-    if isinstance(found, ForkError):
+    if isinstance(found, Unsupported):
         return found
     cure = "; if the cluster has more replicas, list them all in the endpoints" if len(endpoints) == 1 else ""
     return failure.not_connected(f"no replica answers: {found.message}{cure}")
@@ -51,13 +49,9 @@ def _at_endpoint(endpoint: str, settings: Settings) -> _Found | Error:
 def _at_address(endpoint: str, address: Address, settings: Settings) -> _Found | Error:
     try:
         link = Link(Dialer(endpoint, address, settings))
-        health = link.open()
     except (OSError, ValueError) as error:
         return failure.not_connected(str(error))
-    if isinstance(health, Error) and health.reason in _UNREACHED:
-        link.close()
-        return health
-    return _Found(link, health == _SERVING)
+    return health if isinstance(health := link.open(), Error) else _Found(link, health == _SERVING)
 
 
 def _race(tries: list[tuple[str, Callable[[], _Found | Error]]], settings: Settings) -> _Found | Error:
@@ -75,7 +69,7 @@ def _race(tries: list[tuple[str, Callable[[], _Found | Error]]], settings: Setti
             running.append(tries[0][0])
             threading.Thread(target=report, args=tries.pop(0), name="ftqueue-connect", daemon=True).start()
         try:
-            endpoint, result = _next(results, _HEAD_START if tries or answering else settings.connect_timeout)
+            endpoint, result = results.get(timeout=_HEAD_START if tries or answering else settings.connect_timeout)
         except queue.Empty:
             if tries:
                 continue
@@ -88,18 +82,10 @@ def _race(tries: list[tuple[str, Callable[[], _Found | Error]]], settings: Setti
         else:
             answering = answering or result
     messages = [error.message for error in errors] + [f"{endpoint}: no answer came in time" for endpoint in running]
-    forked = next((error for error in errors if isinstance(error, ForkError)), None)
-    return answering or forked or failure.not_connected("; ".join(dict.fromkeys(messages)))
-
-
-def _next(results: "queue.SimpleQueue[T]", timeout: float) -> T:
-    while True:
-        began = time.monotonic()
-        try:
-            return results.get(timeout=timeout)
-        except queue.Empty:
-            if not has_imported_since(began):
-                raise
+    if not (answering or running) and all(isinstance(error, Unsupported) for error in errors):
+        # No retry can help.
+        return errors[0]
+    return answering or failure.not_connected("; ".join(dict.fromkeys(messages)))
 
 
 def configuration_at(link: Link, settings: Settings) -> dict[str, Any]:

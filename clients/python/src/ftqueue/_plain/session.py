@@ -1,18 +1,20 @@
 """One request as a series of tries."""
 
+import os
 import random
 import time
 from dataclasses import dataclass
 from typing import Any
 
 from ..errors import Denied, Error, Unavailable, Unsupported
-from . import convert, failure, fork, pb
+from . import convert, failure, pb
 from .calls import CALLS
 from .names import Name, Names
 from .replicas import Replicas
 from .settings import Settings
 from .steps import Steps, Wait
 from .transport.link import Link
+from .transport.waits import Waits
 from .unanswered import Unanswered
 
 # In seconds. A shorter try would usually fail, and only add load.
@@ -21,6 +23,10 @@ _FIRST_PAUSE = 0.05
 _LONGEST_PAUSE = 1.0
 # The caller gets the least vague error of all tries. A replica's answer says more than a failure to reach it.
 _VAGUENESS = {"NOT_SENT": 3, "NOT_CONNECTED": 2, "CONNECTION_LOST": 1, "NO_ANSWER": 1}
+# It grows at each fork, because a process can get the id of an ancestor that has ended.
+_forks: list[None] = []
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=lambda: _forks.append(None))
 
 
 class Connections:
@@ -30,6 +36,7 @@ class Connections:
         self.replicas = Replicas(settings)
         self.names = Names()
         self.unanswered = Unanswered()
+        self.waits = Waits()
 
 
 class Shared:
@@ -41,7 +48,7 @@ class Shared:
         self._by_process: dict[tuple[int, int], Connections] = {}
 
     def connections(self) -> Connections:
-        process = fork.process()
+        process = os.getpid(), len(_forks)
         if process not in self._by_process:
             self._by_process.setdefault(process, Connections(self.settings))
         return self._by_process[process]
@@ -101,8 +108,9 @@ class Session:
             wait: How many seconds a Receive asks the replica to wait for items.
             repeatable: Try again after a try of unknown outcome, even if the call's options say that this is unsafe.
         """
-        replicas = self.shared.connections().replicas
-        unanswered = self.shared.connections().unanswered if method == "Receive" else None
+        connections = self.shared.connections()
+        replicas, waits = connections.replicas, connections.waits
+        unanswered = connections.unanswered if method == "Receive" else None
         path, answer_class = pb.METHODS[method]
         repeatable = repeatable or CALLS[method].is_repeatable(request)
         wait_ends = time.monotonic() + wait
@@ -126,7 +134,7 @@ class Session:
                 try_timeout = min(rest + share, deadline - now) if repeatable else deadline - now
                 if unanswered:
                     unanswered.begin(request)
-                call = link.call(path, request.SerializeToString(), try_timeout)
+                call = link.call(path, request.SerializeToString(), try_timeout, waits if rest else None)
                 result = yield from replicas.waiting_for(link, call, rest)
                 if unanswered:
                     unanswered.end(request, result)
@@ -147,6 +155,8 @@ class Session:
                 denying.add(link.endpoint)
                 result._is_partial = 2 * len(denying) <= len(replicas)
             is_final = result.outcome == "executed" or not (isinstance(result, Unavailable) or is_refusal)
+            if failure.lacks_place(result) == "connections":
+                waits.make_room()
             stays = not isinstance(link, Error) and bool(failure.lacks_place(result)) and replicas.stays(link)
             if not is_final and not stays and not isinstance(link, Error):
                 replicas.leave(link, result)

@@ -7,10 +7,7 @@ import select
 import threading
 import time
 from collections.abc import Callable, Generator
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast
-
-if TYPE_CHECKING:
-    from .transport.channel import Channel
+from typing import Any, NamedTuple, TypeVar, cast
 
 T = TypeVar("T")
 # In seconds. `poll` refuses a timeout of over 24 days.
@@ -25,15 +22,6 @@ class Ready(NamedTuple):
     seconds: float
 
 
-class Try(NamedTuple):
-    """Sends a request once by gRPC. The generator gets the answer's bytes, or an `Error`."""
-
-    channel: "Channel"
-    path: str
-    request: bytes
-    timeout: float
-
-
 class Wait(NamedTuple):
     """Waits for so many seconds, or until the future is done."""
 
@@ -45,7 +33,7 @@ class BlocksLoop:
     """The generator gets whether its waits block an event loop, as those of a plain call in a coroutine do."""
 
 
-Steps = Generator[Ready | Try | Wait | BlocksLoop, Any, T]
+Steps = Generator[Ready | Wait | BlocksLoop, Any, T]
 
 
 def run(steps: Steps[T]) -> T:
@@ -55,8 +43,6 @@ def run(steps: Steps[T]) -> T:
             step, result = steps.send(result), None
             if isinstance(step, Ready):
                 _poll(step)
-            elif isinstance(step, Try):
-                result = step.channel.call(step.path, step.request, step.timeout)
             elif isinstance(step, BlocksLoop):
                 result = asyncio._get_running_loop() is not None
             elif step.future:
@@ -70,11 +56,11 @@ def run(steps: Steps[T]) -> T:
 
 
 async def run_async(steps: Steps[T]) -> T:
-    result: object = None
     try:
         while True:
-            step = steps.send(result)
-            result = False if isinstance(step, BlocksLoop) else await _carry_out(step)
+            step = steps.send(None)
+            if not isinstance(step, BlocksLoop):
+                await _carry_out(step)
     except StopIteration as end:
         return cast(T, end.value)
     finally:
@@ -92,24 +78,21 @@ def _poll(step: Ready) -> None:
         select.select([descriptor], [descriptor] * step.or_writable, [], seconds)
 
 
-async def _carry_out(step: Ready | Try | Wait) -> object:
-    # The streams of asyncio, and grpc.aio, would tie a client to one event loop.
+async def _carry_out(step: Ready | Wait) -> None:
+    # The streams of asyncio would tie a client to one event loop.
     loop = asyncio.get_running_loop()
-    ended: asyncio.Future[object] = loop.create_future()
+    ended: asyncio.Future[None] = loop.create_future()
 
-    def end(result: object = None) -> None:
+    def end() -> None:
         if not ended.done():
-            ended.set_result(result)
+            ended.set_result(None)
 
-    def end_from_any_thread(result: object = None) -> None:
+    def end_from_any_thread() -> None:
         # The loop may have been closed.
         with contextlib.suppress(RuntimeError):
-            loop.call_soon_threadsafe(end, result)
+            loop.call_soon_threadsafe(end)
 
-    if isinstance(step, Try):
-        cancel = step.channel.start(step.path, step.request, step.timeout, end_from_any_thread)
-    else:
-        cancel = loop.call_later(step.seconds, end).cancel
+    timer = loop.call_later(step.seconds, end)
     watched = None
     try:
         if isinstance(step, Ready):
@@ -121,11 +104,11 @@ async def _carry_out(step: Ready | Try | Wait) -> object:
             except NotImplementedError:
                 # The default loop of Windows cannot watch a socket.
                 threading.Thread(target=_poll_then, args=(step, end_from_any_thread), daemon=True).start()
-        elif isinstance(step, Wait) and step.future:
+        elif step.future:
             step.future.add_done_callback(lambda _: end_from_any_thread())
-        return await ended
+        await ended
     finally:
-        cancel()
+        timer.cancel()
         if watched:
             loop.remove_reader(watched.descriptor)
             if watched.or_writable:

@@ -1,6 +1,7 @@
 """One connection of HTTP/1.1. Its socket never blocks, so it can serve any thread or event loop, one at a time."""
 
 import contextlib
+import math
 import os
 import socket
 import ssl
@@ -17,6 +18,12 @@ from ..steps import Ready, Steps
 _LONGEST_RESPONSE = 16 << 20
 _READ = 64 << 10
 _WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
+# How a server of HTTP/2 begins: after three bytes of length, the head of a frame with its settings.
+_SETTINGS = bytes([4, 0, 0, 0, 0, 0])
+
+
+class SpeaksHttp2(OSError):
+    """The peer has answered in HTTP/2."""
 
 
 class Response(NamedTuple):
@@ -67,15 +74,17 @@ class Connection:
     """It closes with its last reference.
 
     Attributes:
-        silence: After so many seconds without a byte, an exchange fails.
+        has_hung_up: Whether this side has closed its half.
         is_reusable: Whether no exchange is unfinished, and the peer takes another.
         last_used: When a byte last moved.
     """
 
     def __init__(self, connected: socket.socket, silence: float) -> None:
+        """Once a heartbeat has come, an exchange fails after `silence` seconds without a byte."""
         self._socket, self._process = connected, os.getpid()
         self._reader = _Reader()
-        self.silence = silence
+        self._silence = silence
+        self.has_hung_up = False
         self.is_reusable = True
         self.last_used = time.monotonic()
         connected.setblocking(False)
@@ -102,7 +111,7 @@ class Connection:
         self.last_used = now = time.monotonic()
         unsent = self._write(memoryview(request))
         while True:
-            yield Ready(self._socket.fileno(), bool(unsent), min(deadline, self.last_used + self.silence) - now)
+            yield Ready(self._socket.fileno(), bool(unsent), min(deadline, self._patient_until()) - now)
             # The time comes before the read, so that a pause of this process is not taken for the peer's silence.
             now = time.monotonic()
             room = self._read(room)
@@ -114,20 +123,24 @@ class Connection:
             if now >= deadline:
                 return None
             unsent = self._write(unsent)
-            if now >= self.last_used + self.silence:
-                raise TimeoutError(f"it was silent for {self.silence:g} s")
+            if now >= self._patient_until():
+                raise TimeoutError(f"it was silent for {self._silence:g} s")
 
     def interrupt(self) -> None:
         """Ends the connection, from any thread. Its descriptor stays open, because an exchange may wait on it."""
         self._shut(socket.SHUT_RDWR)
 
-    def end_requests(self) -> None:
-        """Closes this side's half. A response can still arrive."""
+    def hang_up(self) -> None:
+        """Closes this side's half, from any thread. A response can still arrive."""
+        self.has_hung_up = True
         self._shut(socket.SHUT_WR)
 
     def close(self) -> None:
         self.interrupt()
         self._socket.close()
+
+    def _patient_until(self) -> float:
+        return self.last_used + self._silence if self._reader.has_heartbeats else math.inf
 
     def _shut(self, how: int) -> None:
         if self._process == os.getpid():
@@ -160,6 +173,8 @@ class Connection:
             # The parser wraps what interrupts a callback, such as KeyboardInterrupt or JobStopped.
             raise (error.__context__ or error) from None
         except (httptools.HttpParserError, httptools.HttpParserUpgrade) as error:
+            if data[3:9] == _SETTINGS:
+                raise SpeaksHttp2("its response is not HTTP/1.1, but HTTP/2") from None
             raise ConnectionError(f"its response is not HTTP/1.1: {error}") from None
         return room
 

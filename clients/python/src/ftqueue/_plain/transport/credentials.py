@@ -7,28 +7,22 @@ from ..settings import Settings, bearer, bearer_in
 
 
 def authorization(settings: Settings) -> str | None:
-    """The value of that header. Like the functions below, it raises `OSError` or `ValueError` for an unusable file."""
+    """The value of that header. Like the function below, it raises `OSError` or `ValueError` for an unusable file."""
     if settings.token_file:
         return bearer_in(settings.token_file)
     return None if settings.token is None else bearer(settings.token, "token")
 
 
-def pem(file: str) -> bytes:
-    content = Path(file).read_bytes()
-    if b"-----BEGIN " not in content:
-        raise ValueError(f"{file}: expected a PEM file")
-    return content
-
-
-def tls(settings: Settings, protocol: str) -> ssl.SSLContext | None:
+def tls(settings: Settings) -> ssl.SSLContext | None:
     if not settings.tls_ca:
         return None
     # The errors of `ssl` name no file.
     for file in filter(None, (settings.tls_ca, settings.tls_cert, settings.tls_key)):
-        pem(file)
+        if b"-----BEGIN " not in Path(file).read_bytes():
+            raise ValueError(f"{file}: expected a PEM file")
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
-    context.set_alpn_protocols([protocol])
+    context.set_alpn_protocols(["http/1.1"])
     files = settings.tls_ca
     try:
         context.load_verify_locations(settings.tls_ca)

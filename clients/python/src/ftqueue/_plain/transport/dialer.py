@@ -1,33 +1,27 @@
-"""Opens connections to one address, and finds out what it speaks. Only health checks are sent for that."""
+"""Opens connections to one address. A health check shows whether it answers, and whether heartbeats pass."""
 
 import contextlib
 import errno
-import math
 import os
 import random
 import socket
-import ssl
 import struct
 import time
-from collections.abc import Callable
 from typing import Any
 
+from ...errors import Error, Unsupported
 from .. import failure
 from ..settings import Settings
 from ..steps import run
-from . import credentials, probe
-from .connection import Connection, Response
-from .probe import HEALTH
+from . import credentials
+from .connection import Connection, Response, SpeaksHttp2
 
+_HEALTH = "/grpc.health.v1.Health/Check"
 # A proxy gives these if it does not pass the health check's path, but can still pass the calls.
 _NOT_ROUTED = (401, 403, 404)
 # A `struct linger` that makes `close` reset the connection. Windows has shorter fields.
 _RESET = struct.pack("HH" if os.name == "nt" else "ii", 1, 0)
 Address = tuple[socket.AddressFamily, Any]
-
-
-class NeedsGrpc(Exception):
-    """gRPC passes, and Connect with heartbeats does not. The argument says what it did."""
 
 
 def resolve(endpoint: str) -> list[Address]:
@@ -43,30 +37,28 @@ def _host(endpoint: str) -> str:
 
 
 class Dialer:
-    """Raises `OSError` or `ValueError` if a file of the settings cannot be used.
-
-    Attributes:
-        is_proxy: Connect passes, without heartbeats, and gRPC does not. New connections then need no check.
-    """
+    """Raises `OSError` or `ValueError` if a file of the settings cannot be used."""
 
     def __init__(self, endpoint: str, address: Address, settings: Settings) -> None:
         self.endpoint, self.settings, self._address = endpoint, settings, address
         self._authority = settings.tls_name or endpoint
-        self.is_proxy = False
+        # Behind a proxy that drops heartbeats, a further check would tell nothing: each call can go to another replica.
+        self._is_proxy = False
         self._read_credentials()
 
-    def refresh(self) -> None:
-        """Resolves the name and reads the files again. It blocks, and raises `OSError` if the name has moved."""
+    def refresh(self) -> Error | None:
+        """Resolves the name and reads the files again. It blocks, and returns an error if the name has moved."""
         # What has worked so far outlasts an outage of DNS, or a file that is half written.
         with contextlib.suppress(socket.gaierror):
             if self._address not in resolve(self.endpoint):
-                raise ConnectionError(f"the name no longer resolves to {self._address[1][0]}")
+                return failure.not_connected(f"{self.endpoint}: the name has moved from {self._address[1][0]}")
         with contextlib.suppress(OSError, ValueError):
             self._read_credentials()
+        return None
 
     def _read_credentials(self) -> None:
         settings = self.settings
-        self._tls = credentials.tls(settings, "http/1.1")
+        self._tls = credentials.tls(settings)
         headers = {
             "host": self._authority,
             "authorization": credentials.authorization(settings),
@@ -85,51 +77,39 @@ class Dialer:
         form = b"POST %b HTTP/1.1\r\n%bconnect-timeout-ms: %d\r\ncontent-length: %d\r\n\r\n%b"
         return form % (path.encode(), self._headers, min(max(timeout * 1000, 1), 1e9), len(message), message)
 
-    def dial(self) -> tuple[Connection, bytes]:
-        """A new connection, and the response to its health check. It blocks, and raises `OSError` or `NeedsGrpc`."""
-        if self.is_proxy:
-            return Connection(self._connect(self._tls), math.inf), b""
+    def dial(self) -> tuple[Connection, bytes] | Error:
+        """A new connection, and the response to its health check. It blocks."""
         try:
-            connection, response = self._greet()
-        except (ConnectionRefusedError, ssl.SSLCertVerificationError):
-            raise
-        except (ConnectionError, ssl.SSLError) as error:
-            # A proxy without a live replica closes a connection as an old replica does. That must not load gRPC.
-            if self._probe(probe.speaks_http_2):
-                raise NeedsGrpc(str(error)) from None
-            raise
-        if response.is_message() and connection.has_heartbeats():
-            return self._reusable(connection), response.body
-        if self._probe(lambda connected: probe.passes_grpc(connected, self._authority)):
-            if response.is_message():
-                raise NeedsGrpc("it sends no heartbeats, so it is a proxy or is short of connections")
-            raise NeedsGrpc(f"it answers Connect with HTTP {response.status}")
-        if not response.is_message() and response.status not in _NOT_ROUTED:
-            refusal = failure.of_response(self.endpoint, response.status, response.body)
-            raise ConnectionError(refusal.message.removeprefix(f"{self.endpoint}: "))
-        self.is_proxy, connection.silence = True, math.inf
-        return self._reusable(connection), response.body if response.is_message() else b""
+            connection = self._connect()
+            if self._is_proxy:
+                return connection, b""
+            response = self._check(connection)
+            if not response.is_message() and response.status not in _NOT_ROUTED:
+                refusal = failure.of_response(self.endpoint, response.status, response.body)
+                return refusal if isinstance(refusal, Unsupported) else failure.not_connected(refusal.message)
+            self._is_proxy = not connection.has_heartbeats()
+            # Some proxies close each connection after one request.
+            connection = connection if connection.is_reusable else self._connect()
+            return connection, response.body if response.is_message() else b""
+        except SpeaksHttp2:
+            return failure.only_grpc(self.endpoint, "it answers in HTTP/2")
+        except OSError as error:
+            if "no application protocol" in str(error):
+                return failure.only_grpc(self.endpoint, "its TLS refuses HTTP/1.1")
+            return failure.not_connected(f"{self.endpoint}: {error}")
 
-    def _greet(self) -> tuple[Connection, Response]:
+    def _check(self, connection: Connection) -> Response:
         timeout = self.settings.failover_after
-        connection = Connection(self._connect(self._tls), timeout)
-        response = run(connection.exchange(self.request(HEALTH, b"", timeout), time.monotonic() + timeout))
+        try:
+            response = run(connection.exchange(self.request(_HEALTH, b"", timeout), time.monotonic() + timeout))
+        except ConnectionError as error:
+            # These two causes look the same.
+            raise ConnectionError(f"{error}, as a proxy does that has no replica, or takes no HTTP/1.1") from None
         if not response:
             raise TimeoutError(f"it was silent for {timeout:g} s")
-        return connection, response
+        return response
 
-    def _reusable(self, checked: Connection) -> Connection:
-        """Some proxies close each connection after one request."""
-        return checked if checked.is_reusable else Connection(self._connect(self._tls), checked.silence)
-
-    def _probe(self, ask: Callable[[socket.socket], bool]) -> bool:
-        try:
-            with self._connect(credentials.tls(self.settings, "h2")) as connected:
-                return ask(connected)
-        except (OSError, ValueError):
-            return False
-
-    def _connect(self, tls: ssl.SSLContext | None) -> socket.socket:
+    def _connect(self) -> Connection:
         family, address = self._address
         plain = socket.socket(family)
         try:
@@ -138,7 +118,8 @@ class Dialer:
             plain.connect(address)
             _refuse_itself(plain)
             name = self.settings.tls_name or _host(self.endpoint).partition("%")[0]
-            return tls.wrap_socket(plain, server_hostname=name.rstrip(".")) if tls else plain
+            connected = self._tls.wrap_socket(plain, server_hostname=name.rstrip(".")) if self._tls else plain
+            return Connection(connected, self.settings.failover_after)
         except BaseException:
             plain.close()
             raise

@@ -13,7 +13,7 @@ from .connection import Connection
 
 
 class Poll:
-    """For one task of an event loop. It does nothing for gRPC, whose cancel reaches the replica."""
+    """For one task of an event loop."""
 
     def __init__(self) -> None:
         self.connection: Connection | None = None
@@ -32,7 +32,7 @@ class Poll:
         """Returns whether a call is in flight. Unless that still gets a response, it fails with the reason CLOSED."""
         if self.connection:
             self.has_hung_up = True
-            self.connection.end_requests()
+            self.connection.hang_up()
         return self.has_hung_up
 
 

@@ -1,7 +1,6 @@
 """The connections to one replica. Each call in flight needs one."""
 
 import contextvars
-import copy
 import threading
 import time
 import weakref
@@ -12,15 +11,16 @@ from ...errors import Error
 from .. import failure
 from ..steps import BlocksLoop, Steps, Wait
 from .connection import Connection
-from .dialer import Dialer, NeedsGrpc
+from .dialer import Dialer
 
-# Further calls wait for their turn.
+# For calls that end soon. Further ones wait for their turn. Calls that wait at the replica come on top.
 MAX_CONNECTIONS = 32
 # Seconds after which idle connections are closed, except the last one.
 _SPARE_FOR = 2.0
 # Seconds after which that one is replaced before a call. A NAT or a load balancer may have silently dropped it.
 _TRUSTED_FOR = 50.0
-Taken = Connection | Error | NeedsGrpc
+Taken = Connection | Error
+_Line = deque[Future[Taken]]
 
 
 class Pool:
@@ -31,96 +31,101 @@ class Pool:
         self._all: weakref.WeakSet[Connection] = weakref.WeakSet()
         # The one that was used last is at the end.
         self._idle: list[Connection] = []
-        self._waiting: deque[Future[Taken]] = deque()
+        # Those that count towards MAX_CONNECTIONS.
+        self._busy: weakref.WeakSet[Connection] = weakref.WeakSet()
+        # The calls that lack a connection, in the order in which they get one. Only `_short` ones have a limit.
+        self._urgent, self._short, self._long = self._lines = _Line(), _Line(), _Line()
         self._opening = 0
-        # Where gRPC cannot take over, the link raises it for receives that wait.
-        self.limit = MAX_CONNECTIONS
         self._is_trimming = False
-        # Once this is set, all calls get it in place of a connection.
-        self.end: Error | NeedsGrpc | None = None
+        self.is_closed = False
 
-    def take(self, deadline: float) -> Steps[Taken]:
-        while connection := self._take_idle():
+    def take(self, deadline: float, *, is_long: bool) -> Steps[Taken]:
+        line = self._long if is_long else self._short
+        while connection := self._take_idle(line):
             if time.monotonic() < connection.last_used + _TRUSTED_FOR and connection.is_open():
                 return connection
             connection.is_reusable = False
             self.give(connection)
         # The tasks of a blocked event loop can hold all connections, and would never give one back.
-        is_urgent = yield BlocksLoop()
+        if (yield BlocksLoop()):
+            line = self._urgent
         turn: Future[Taken] = Future()
         try:
             with self._lock:
-                if taken := copy.copy(self.end) or self._take_idle():
-                    return taken
-                self._waiting.insert(0 if is_urgent else len(self._waiting), turn)
-                self._grow(past_limit=is_urgent)
+                if self.is_closed:
+                    return failure.closed()
+                line.append(turn)
+                self._serve()
             yield Wait(deadline - time.monotonic(), turn)
         except BaseException:
-            if isinstance(taken := self._end_turn(turn), Connection):
+            if isinstance(taken := self._end_turn(line, turn), Connection):
                 self.give(taken)
             raise
-        return self._end_turn(turn)
+        return self._end_turn(line, turn)
 
     def add(self, connection: Connection) -> None:
         with self._lock:
             self._all.add(connection)
-            self._offer(connection)
+            self.give(connection)
 
     def give(self, connection: Connection) -> None:
         """Takes back what `take` handed out, in any state."""
         with self._lock:
-            connection.is_reusable &= len(self._all) <= self.limit
-            self._offer(connection)
+            self._busy.discard(connection)
+            if self.is_closed or not connection.is_reusable:
+                self._discard(connection)
+            else:
+                self._idle.append(connection)
+            if any(self._lines):
+                self._serve()
 
-    def fail_waiting(self, why: Error | NeedsGrpc) -> None:
+    def fail_waiting(self, why: Error) -> None:
         with self._lock:
-            while self._waiting:
-                self._waiting.popleft().set_result(copy.copy(why))
-
-    def retire(self, why: Error | NeedsGrpc) -> None:
-        """Hands out no more connections. Calls in flight go on."""
-        with self._lock:
-            self.end = self.end or why
-            self.fail_waiting(why)
-            while self._idle:
-                self._discard(self._idle.pop())
+            for line in self._lines:
+                while line:
+                    line.popleft().set_result(why)
 
     def close(self) -> None:
         with self._lock:
-            self.retire(failure.closed())
+            self.is_closed = True
+            self.fail_waiting(failure.closed())
+            while self._idle:
+                self._discard(self._idle.pop())
             for connection in self._all:
                 connection.interrupt()
 
-    def _take_idle(self) -> Connection | None:
+    def _take_idle(self, line: _Line) -> Connection | None:
         with self._lock:
-            return self._idle.pop() if self._idle else None
+            if not self._idle or (line is self._short and len(self._busy) >= MAX_CONNECTIONS):
+                return None
+            connection = self._idle.pop()
+            if line is self._short:
+                self._busy.add(connection)
+            return connection
 
-    def _end_turn(self, turn: Future[Taken]) -> Taken:
+    def _end_turn(self, line: _Line, turn: Future[Taken]) -> Taken:
         with self._lock:
             if turn.done():
                 return turn.result()
-            if turn in self._waiting:
-                self._waiting.remove(turn)
+            if turn in line:
+                line.remove(turn)
         return failure.not_sent()
 
-    def _offer(self, connection: Connection) -> None:
-        if self.end or not connection.is_reusable:
-            self._discard(connection)
-            self._grow()
-        elif self._waiting:
-            self._waiting.popleft().set_result(connection)
-        else:
-            self._idle.append(connection)
+    def _serve(self) -> None:
+        """Hands out the idle connections, and opens those that are still missing."""
+        for line in self._lines:
+            while line and (connection := self._take_idle(line)):
+                line.popleft().set_result(connection)
+        wanted = min(len(self._short), MAX_CONNECTIONS - len(self._busy)) + len(self._long)
+        # Each needs a thread while it opens.
+        while self._opening < min(wanted, MAX_CONNECTIONS) + len(self._urgent):
+            # In a job's context, the supervisor would take the thread for work that the job has left running.
+            contextvars.Context().run(threading.Thread(target=self._open, name="ftqueue-pool", daemon=True).start)
+            self._opening += 1
 
     def _discard(self, connection: Connection) -> None:
         self._all.discard(connection)
         connection.close()
-
-    def _grow(self, *, past_limit: bool = False) -> None:
-        if past_limit or self._opening < min(len(self._waiting), self.limit - len(self._all)):
-            # In a job's context, the supervisor would take the thread for work that the job has left running.
-            contextvars.Context().run(threading.Thread(target=self._open, name="ftqueue-pool", daemon=True).start)
-            self._opening += 1
 
     def _open(self) -> None:
         if self._admit(self._dial()):
@@ -128,15 +133,10 @@ class Pool:
                 time.sleep(_SPARE_FOR)
 
     def _dial(self) -> Taken:
-        try:
-            if not self._all:
-                # The replica may have moved, and its address may now belong to another cluster.
-                self._dialer.refresh()
-            return self._dialer.dial()[0]
-        except NeedsGrpc as why:
-            return copy.copy(why)
-        except OSError as error:
-            return failure.not_connected(f"{self._dialer.endpoint}: {error}")
+        # The replica may have moved, and its address may now belong to another cluster.
+        if not self._all and (moved := self._dialer.refresh()):
+            return moved
+        return dialed if isinstance(dialed := self._dialer.dial(), Error) else dialed[0]
 
     def _admit(self, dialed: Taken) -> bool:
         """Returns whether this thread must stay to trim the pool."""
@@ -144,8 +144,6 @@ class Pool:
             self._opening -= 1
             if isinstance(dialed, Connection):
                 self.add(dialed)
-            elif isinstance(dialed, NeedsGrpc):
-                self.retire(dialed)
             else:
                 self.fail_waiting(dialed)
             was_trimming, self._is_trimming = self._is_trimming, True
