@@ -188,7 +188,6 @@ impl Queues {
     /// Whether the next tick has to wait for some of that.
     pub(crate) fn holds_clock(&self) -> bool {
         first_until(&self.due, self.clock).is_some()
-            || self.level < Level::V0_5 && self.is_overdue()
     }
 
     /// The first due time, expiry or removal of any item, in milliseconds since 1970.
