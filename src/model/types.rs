@@ -16,7 +16,10 @@ pub const MAX_REPLICAS: usize = 9;
 pub const MAX_SLOTS: usize = 12;
 
 /// Which operations a replica can execute. Each level includes those below it.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
+#[derive(Clone, Copy, PartialEq, Eq, Ord, Hash, Debug, Default)]
+// The tests of the state machine bring comparisons that they can flip: `tests/logs/flips.rs` there.
+#[cfg_attr(not(all(test, feature = "server")), derive(PartialOrd))]
+#[allow(clippy::derive_ord_xor_partial_ord, reason = "the two agree unless a test flips one")]
 pub struct Level(pub u8);
 
 impl Level {

@@ -1,6 +1,7 @@
 //! The state machine, alone and against a model that is too simple to be wrong.
 
 mod jobs;
+mod logs;
 
 use super::*;
 use crate::model::operation::{Answer, IntegerOp, Operation, Rejection, Reply};
