@@ -1,6 +1,7 @@
 """Filters, changes, keys, and items that replace others."""
 
 import asyncio
+import functools
 from datetime import UTC, datetime, timedelta
 
 import pytest
@@ -109,13 +110,14 @@ def test_a_lost_answer_does_not_retry_an_item_twice(cluster, client):
             raise Refusal("UNAVAILABLE", "NO_VIEW")
         return answer
 
-    with Fake(ChangeItems=change, FindItems=lambda it: forward(cluster.endpoints[0], "FindItems", it)) as fake:
+    reads = {name: functools.partial(forward, cluster.endpoints[0], name) for name in ("FindItems", "GetQueue")}
+    with Fake(ChangeItems=change, **reads) as fake:
         unlucky = ftqueue.Client(fake.endpoint, timeout=30)
         assert unlucky.change_items("q", "retry", Filter(state="dead")) == 0
-        assert len(fake.requests) == 3
+        assert len(fake.requests) == 4
         with pytest.raises(ftqueue.Unavailable, match="outcome unknown"):
             unlucky.change_items("q", "retry", [1])
-        assert len(fake.requests) == 4
+        assert len(fake.requests) == 5
 
 
 def test_an_item_that_leaves_the_state_of_the_filter_is_spared(cluster, client):
