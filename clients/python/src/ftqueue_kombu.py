@@ -1,7 +1,7 @@
 """Teaches kombu the scheme `ftqueue://`.
 
 kombu has no entry point for transports, but it loads those for serializers at its start. So this module is listed as a
-serializer that encodes and decodes nothing. It lies outside the package, so that kombu's start does not import gRPC.
+serializer that encodes and decodes nothing. It lies outside the package, so that kombu's start stays quick.
 """
 
 import contextlib
@@ -15,7 +15,7 @@ from kombu.transport import TRANSPORT_ALIASES
 def _load() -> object:
     """kombu calls this during the first send, which Airflow and others limit by an alarm.
 
-    An exception in the middle of importing gRPC or asyncio would make all later sends fail, or crash the process.
+    An exception in the middle of importing protobuf or asyncio would make all later sends fail, or crash the process.
     """
     with _alarm_postponed():
         return importlib.import_module("ftqueue.celery.transport").Transport

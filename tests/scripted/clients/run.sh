@@ -21,6 +21,6 @@ venv_install "$work/venv" requirements.txt
 # Side by side, because the tests mostly wait. The trials take longest, so they come first.
 code=0
 "$work/venv/bin/pytest" -p no:cacheprovider --quiet --tb=short -rfEp --numprocesses 5 --dist loadgroup \
-    test_trial.py test_silence.py test_celery_control.py test_celery_outage.py test_celery.py test_gevent.py "$@" | tee "$work/output" || code=$?
+    test_trial.py test_silence.py test_celery_control.py test_celery_outage.py test_celery.py test_celery_acks.py test_gevent.py "$@" | tee "$work/output" || code=$?
 echo "$(grep -c '^PASSED ' "$work/output") passed, $(grep -cE '^(FAILED|ERROR) ' "$work/output") failed"
 exit "$code"

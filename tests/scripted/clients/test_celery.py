@@ -123,7 +123,7 @@ def test_a_prefetched_task_that_goes_back_spends_no_rate(site):
     assert worker.said("started") == ["slow"]
 
 
-def test_a_task_is_acked_early_by_default(site):
+def test_a_task_is_acked_early_if_the_app_says_so(site):
     site.configure(task_acks_late=False)
     worker = site.worker()
     site.send("note", "slow", 600)
@@ -183,12 +183,15 @@ def test_a_task_is_routed_by_the_app_that_sends_it_from_any_thread(site, protoco
         site.send("note", "lost", exchange="unknown", routing_key="any")
 
 
-def test_a_message_that_no_queue_gets_is_logged_once_unless_it_is_an_event(site, caplog):
+def test_a_message_that_no_queue_gets_is_refused_unless_it_is_an_event(site):
     with site.app.connection_for_write() as connection:
         site.app.events.Dispatcher(connection).send("worker-heartbeat")
-        for _ in range(2):
-            connection.Producer().publish("lost", exchange="orders", routing_key="paid")
-    assert [message.partition("bound to ")[2] for message in caplog.messages] == ["'orders' with the key 'paid'"]
+        with pytest.raises(OperationalError, match="bound to 'orders' with the key 'paid': declare the queue"):
+            connection.Producer().publish("kept", exchange="orders", routing_key="paid")
+    with site.app.connection_for_write(transport_options={"deadletter_queue": "celery"}) as connection:
+        with pytest.warns(match="could not be delivered"):
+            connection.Producer().publish("kept", exchange="orders", routing_key="paid")
+        assert site.counts() == {"ready": 1}
 
 
 def test_a_declaration_counts_unless_kombu_discards_the_count(site, monkeypatch):
@@ -278,16 +281,13 @@ def test_an_option_that_is_not_json_is_left_out(site):
     assert ("signal" in properties, properties["colour"]) == (False, "red")
 
 
-@pytest.mark.parametrize("is_safe", [False, True])
-def test_a_worker_names_the_cure_for_early_acks_and_for_the_arguments_of_rabbitmq(site, is_safe):
-    arguments = {"x-max-priority": 9} | ({} if is_safe else {"x-max-length": 5})
-    site.configure(task_acks_late=is_safe, task_reject_on_worker_lost=True, arguments=arguments)
+def test_a_worker_names_the_cure_for_the_arguments_of_rabbitmq(site):
+    site.configure(arguments={"x-max-priority": 9, "x-max-length": 5})
     worker = site.worker(LOG_FTQUEUE="1")
     site.send("note", "first")
     wait_for("the task", lambda: worker.said("finished"))
-    logged = worker.said("logged")
-    cures = ["ignores RabbitMQ's x-max-length: use `ftqueue set`", "set task_acks_late and task_reject_on_worker_lost"]
-    assert [cure for cure in cures for line in logged if cure in line] == ([] if is_safe else cures)
+    [warning] = worker.said("logged")
+    assert "ignores RabbitMQ's x-max-length: use `ftqueue set`" in warning
 
 
 def test_higher_priorities_run_first(site):
@@ -327,7 +327,6 @@ def test_pickle_and_compression_arrive_whole(site):
 
 
 def test_a_task_whose_child_dies_runs_again(site):
-    site.configure(task_reject_on_worker_lost=True)
     worker = site.worker()
     site.send("crash")
     wait_for("the second attempt", lambda: worker.said("survived"))

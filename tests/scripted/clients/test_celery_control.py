@@ -217,15 +217,15 @@ def test_a_lasting_queue_of_a_fanout_exchange_stays_and_refuses_what_does_not_fi
     assert (archive.ready, archive.policy.max_idle) == (1, 0)
 
 
-def works_without_topics(site, reason):
+def works_without_topics(site):
     """A worker that uses everything runs its tasks, and warns once."""
     worker = site.worker("--task-events", mingle=True, LOG_FTQUEUE="1")
     assert site.send("add", 1, 2).get(timeout=60) == 3
     site.app.backend.result_consumer.stop()
-    with pytest.raises(OperationalError, match=f"remote control, .* need FTQueue 0.4.0.*{reason}"):
+    with pytest.raises(OperationalError, match="remote control, .* need the permissions.*RIGHT_MISSING"):
         site.app.control.revoke("some-id")
-    [warning] = [line for line in worker.said("logged") if "task_acks_late" not in line]
-    assert reason in warning
+    [warning] = worker.said("logged")
+    assert "RIGHT_MISSING" in warning
     return worker
 
 
@@ -249,7 +249,7 @@ def test_a_secured_cluster_needs_the_documented_rights_only_for_control_and_even
     wait_for("the caller", lambda: all(map(is_known, cluster.endpoints)))
     site.broker = f"ftqueue://{','.join(cluster.endpoints)}/shop"
     site.configure(broker_transport_options=options, result_backend="rpc://", control_queue_expires=1)
-    works_without_topics(site, "RIGHT_MISSING")
+    works_without_topics(site)
 
     # The worker notices new rights by itself.
     names = ["shop.pidbox.*", "shop.celeryev.*"]

@@ -1,7 +1,7 @@
 """The pytest plugin.
 
 pytest loads it for every project that has the package installed. So it lies outside `ftqueue`, a name that a project
-may use for its generated modules, and imports gRPC only for a test that asks for a cluster.
+may use for its generated modules, and imports it only for a test that asks for a cluster.
 """
 
 from collections.abc import Iterator

@@ -21,7 +21,7 @@ def make_app(broker, broadcast=None, arguments=None, **settings):
     app.conf.task_queues = [Queue("celery", queue_arguments=arguments), Queue("feeds", topics, routing_key="feed.#")]
     if broadcast is not None:
         app.conf.task_queues.append(Broadcast("all", **broadcast))
-    app.conf.update({"task_acks_late": True, "broker_transport_options": {"lease": 3}} | settings)
+    app.conf.update({"broker_transport_options": {"lease": 3}} | settings)
 
     @app.task(name="note", shared=False)
     def note(name, seconds=0):

@@ -9,7 +9,7 @@ from celery import Celery
 role, queue, endpoints, lease = sys.argv[1:]
 app = Celery(broker=f"ftqueue://{endpoints}")
 app.conf.update(
-    task_default_queue=queue, task_acks_late=True, broker_transport_options={"lease": int(lease), "timeout": 60}
+    task_default_queue=queue, broker_transport_options={"lease": int(lease), "timeout": 60}
 )
 
 

@@ -5,6 +5,7 @@ Only the scheme and its options are public. The modules, in the order in which a
 - `transport`: what kombu calls.
 - `_options`: the broker's address and options.
 - `_probe`: whether some replica listens.
+- `_late_acks`: a worker's defaults, so that a crash loses no task.
 - `_routing`, `_names`: which queues or topics get a message, and their names in the cluster.
 - `_envelope`: a message as an item.
 - `_broker`: single calls, such as a push.

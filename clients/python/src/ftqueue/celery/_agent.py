@@ -1,7 +1,7 @@
 """The agent: a child process that makes the calls of a process's consumers.
 
-A thread would not do. Celery's main process forks at any time, which gRPC does not survive while calls are open. Under
-gevent, a waiting call would block all tasks. And a task that holds the GIL would stop the renewal of leases.
+A thread would not do. Celery's main process forks at any time, and a child would inherit the thread's locks. And in the
+pools that run tasks in that process, a task that holds the GIL would stop the renewal of leases.
 
 Each channel that consumes has a line to the agent, and a worker has one more for its other calls. A line has two
 sockets. On one, commands go to a `Service` and deliveries come back. The other carries calls of `Broker` and their

@@ -22,7 +22,6 @@ LONGEST_KEEPING = 366 * 86_400
 # The timeout of calls that can be lost, and for how long they are left out after a refusal.
 _BRIEFLY = 4
 _AFTER_REFUSAL = 300
-_REFUSALS = ("RIGHT_MISSING", "REPLICA_TOO_OLD", "UPGRADE_UNDER_WAY")
 
 
 class Unreachable(ConnectionError):
@@ -30,7 +29,7 @@ class Unreachable(ConnectionError):
 
 
 class Refused(OperationalError):  # type: ignore[misc]
-    """The cluster is too old for topics, or the caller lacks a right that they need."""
+    """The caller lacks a permission that topics need."""
 
 
 class Broker:
@@ -42,7 +41,6 @@ class Broker:
         self._brief = self.client.with_timeout(min(options.client.timeout, _BRIEFLY))
         # By an exchange's part of a topic. The empty one stands for the queues of results.
         self._refused_until: dict[str, float] = {}
-        self._has_topics = False
         self._expire_once = functools.lru_cache(1000)(self._expire)
 
     def push(self, queue: str, item: NewItem, request_id: str | None = None) -> None:
@@ -89,11 +87,6 @@ class Broker:
     def declare(self, queue: str, settings: QueueSettings, patterns: set[str], lossy: bool) -> None:
         with _for_topics(repeatable=True):
             if settings:
-                if not self._has_topics:
-                    # This changes nothing, and fails while any replica runs release 0.3.0. Such a replica would create
-                    # the queue without its max_idle.
-                    self.client.unsubscribe(queue, "*")
-                    self._has_topics = True
                 # Before the subscriptions, so that a crash leaves no queue that fills without a bound.
                 self.client.set_queue(queue, **settings)
             for pattern in patterns:
@@ -171,9 +164,9 @@ def _for_topics(*, repeatable: bool = False) -> Iterator[None]:
         try:
             yield
         except Error as error:
-            if error.reason not in _REFUSALS:
+            if error.reason != "RIGHT_MISSING":
                 raise
             raise Refused(
-                "remote control, events and Broadcast queues need FTQueue 0.4.0, "
-                f"and the rights that docs/reference/celery.md lists: {error}"
+                "remote control, events and Broadcast queues need "
+                f"the permissions that docs/reference/celery.md lists: {error}"
             ) from error

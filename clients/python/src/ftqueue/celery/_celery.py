@@ -1,12 +1,9 @@
 """What the transport must know of Celery, or tell it. A program that uses only kombu imports none of Celery here."""
 
-import logging
 import sys
 from typing import Any
 
 from ._callers import variables_of
-
-log = logging.getLogger("ftqueue")
 
 
 def allow_mingle_and_gossip(driver_type: str) -> None:
@@ -17,16 +14,6 @@ def allow_mingle_and_gossip(driver_type: str) -> None:
                 step.compatible_transports.add(driver_type)
 
 
-def warn_of_early_acks(consumer: Any) -> None:
-    """For a worker that has started."""
-    if consumer.connection is None or consumer.connection.transport.driver_type != "ftqueue":
-        return
-    tasks = {name: task for name, task in consumer.app.tasks.items() if not name.startswith("celery.")}
-    if unsafe := sorted(name for name, task in tasks.items() if not (task.acks_late and task.reject_on_worker_lost)):
-        cure = "set task_acks_late and task_reject_on_worker_lost to True, and make them idempotent"
-        log.warning("a crash loses running tasks, such as %s: %s", unsafe[0], cure)
-
-
 def is_for_events(exchange: str) -> bool:
     """Events differ from other messages to a topic exchange only by the setting `event_exchange`."""
     state = sys.modules.get("celery._state")
@@ -34,8 +21,9 @@ def is_for_events(exchange: str) -> bool:
     return exchange == "celeryev" or any(app.configured and app.conf.event_exchange == exchange for app in apps)
 
 
-def is_worker_connecting() -> bool:
-    return bool(variables_of("celery.worker.consumer.consumer", "ensure_connected"))
+def connecting_worker() -> Any:
+    """The worker's consumer, if that is making this connection."""
+    return variables_of("celery.worker.consumer.consumer", "ensure_connected").get("self")
 
 
 def is_mingling() -> bool:

@@ -1,7 +1,7 @@
 """A message of kombu as an item.
 
 The whole message is the item's body, as JSON, because Celery's headers can exceed the limits of an item's headers.
-A message that is too long for an item is compressed in kombu's own way, so that workers of every release can read it.
+A message that is too long for an item is compressed in kombu's own way, so that kombu alone can read it.
 """
 
 from datetime import UTC, datetime, timedelta

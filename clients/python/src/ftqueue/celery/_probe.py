@@ -1,4 +1,4 @@
-"""Whether some replica listens. It uses neither gRPC nor threads, because a worker's main process forks at any time."""
+"""Whether some replica listens. It uses no threads, because a worker's main process forks at any time."""
 
 import contextlib
 import os

@@ -33,7 +33,7 @@ class SentTask(NamedTuple):
 
 
 def route(channel: Any, exchange: str, routing_key: str, task: SentTask | None) -> list[str] | None:
-    """None for a fanout exchange. Raises `OperationalError` for a task that no queue gets."""
+    """None for a fanout exchange. Raises `OperationalError` for a message that no queue gets."""
     kind = channel.typeof(exchange)
     # A copy, because apps with the same broker share their connections.
     table = list(channel.state.exchanges.get(exchange, {}).get("table", ()))
@@ -49,4 +49,10 @@ def route(channel: Any, exchange: str, routing_key: str, task: SentTask | None) 
     queues = queues or list(channel._lookup(exchange, routing_key))
     if task and not queues:
         raise OperationalError(f"no queue of task_queues is bound to {exchange!r} with the key {routing_key!r}")
+    if not queues:
+        # AMQP would drop it. But here its queue may well be bound, in another process.
+        raise OperationalError(
+            f"this connection has declared no queue that is bound to {exchange!r} with the key {routing_key!r}: "
+            "declare the queue before you publish, or name a deadletter_queue in the transport's options"
+        )
     return queues

@@ -24,7 +24,6 @@ _PREFORK, _THREADS = "celery.concurrency.prefork", "celery.concurrency.thread"
 
 def _note_consumer(sender: object, **_: object) -> None:
     _consumers.add(sender)
-    _celery.warn_of_early_acks(sender)
     if hasattr(_channel_of(sender), "draining"):
         _watch_pool(sender)
 

@@ -14,7 +14,7 @@ _silent_until = {False: 0.0, True: 0.0}
 
 
 def warn(error: Exception) -> None:
-    """A refusal is logged once in a process: it lasts, and a deployment of release 0.3.0 can be content with it."""
+    """A refusal is logged once in a process: it lasts, and a deployment can be content without those messages."""
     is_refusal = isinstance(error, Refused)
     if time.monotonic() < _silent_until[is_refusal]:
         return

@@ -33,7 +33,7 @@ from ._warnings import warn
 
 # A program can use kombu alone.
 if _HAS_CELERY := importlib.util.find_spec("celery") is not None:
-    from . import _terminate
+    from . import _late_acks, _terminate
 
 log = logging.getLogger("ftqueue")
 # By Options.key. All connections of a process share a client, so only one of them has to find out that a replica hangs.
@@ -66,7 +66,6 @@ class Channel(virtual.Channel):
         self._refused: set[int] = set()
         self._has_kept = False
         self._declared: dict[str, Declaration] = connection.declared
-        self._unbound_exchanges: set[str] = set()
         # Leases that are not settled yet: those from the agent, with whether they are no-ack, and those of basic_get.
         self._delivered: dict[int, bool] = {}
         self._fetched: set[int] = set()
@@ -82,9 +81,6 @@ class Channel(virtual.Channel):
             return
         task = SentTask.of(message)
         queues = route(self, exchange, routing_key, task) if exchange else [routing_key]
-        if queues == []:
-            self._dropped(exchange, routing_key)
-            return
         what = f"the task {task.name}" if task else f"the message to {', '.join(queues or [exchange])}"
         item = _envelope.pack(message, what)
         if queues is None:
@@ -141,16 +137,6 @@ class Channel(virtual.Channel):
         except (OperationalError, Unreachable) as error:
             warn(error)
 
-    def _dropped(self, exchange: str, routing_key: str) -> None:
-        """AMQP drops such a message too. But here its queue may be bound in another process, so this warns once."""
-        if exchange not in self._unbound_exchanges:
-            self._unbound_exchanges.add(exchange)
-            log.warning(
-                "a message is dropped: this connection has declared no queue that is bound to %r with the key %r",
-                exchange,
-                routing_key,
-            )
-
     def exchange_declare(self, exchange: str | None = None, type: str = "direct", *args: Any, **kwargs: Any) -> None:
         super().exchange_declare(exchange, type, *args, **kwargs)
         if exchange and type == "topic" and _celery.is_for_events(exchange):
@@ -185,7 +171,7 @@ class Channel(virtual.Channel):
         try:
             self._call("declare", *declaration.of(name))
         except OperationalError as error:
-            # A worker must start anyway, as it did before there were topics. Its agent tries again.
+            # A worker must start anyway, because its tasks need no topics. Its agent tries again.
             if not (isinstance(error, Refused) or self._agent.serves_worker):
                 raise
             declaration.is_refused = True
@@ -503,9 +489,12 @@ class Transport(virtual.Transport):
         return uri if include_password else re.sub(r"(?<=//).*(?=@)|(?<=\?).*", lambda _: mask, uri)
 
     def establish_connection(self) -> Any:
-        """Only checks that some replica listens, which needs no gRPC. The first call makes the real connection."""
-        if _celery.is_worker_connecting():
+        """Only checks that some replica listens. The first call makes the real connection."""
+        if worker := _celery.connecting_worker():
             Agent.of(self.options, self.options.key).serves_worker = True
+            # It may only write here, and take its tasks from another broker.
+            if isinstance(worker.conninfo.transport, Transport):
+                _late_acks.make_default(worker.app)
         # Such a send must get as far as `Channel._send`, which waits.
         if not _celery.continuing_task():
             check_listening(self.options.client.endpoints, self.options.client.failover_after)
