@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"ftqueue/api"
+	"ftqueue/internal/cron"
 )
 
 // How long a function has to return after its context has ended.
@@ -23,6 +24,9 @@ func (w *Worker) newJob(item api.Item) (context.Context, *Job) {
 	job := &Job{Item: item, worker: w, handler: w.handlerOf(&item), ended: make(chan struct{})}
 	job.Task = cmp.Or(job.handler.defaults.Task, shortened(item.Headers[taskHeader]))
 	job.saver.version, job.saver.children = value(item.Saved).Version, value(value(item.Saved).Children)
+	if name := item.Headers[zoneHeader]; name != "" && !item.DueTime.IsZero() {
+		job.DueTime, job.flow.readsOtherwise = item.DueTime.In(cmp.Or(cron.Zone(name), time.UTC)), true
+	}
 	job.saver.size = len(value(item.Saved).Checkpoint)
 	ctx, stop := context.WithCancelCause(context.WithValue(w.working, jobKey{}, job))
 	job.untimed, job.stop = ctx, stop
@@ -203,7 +207,7 @@ func (j *Job) run(ctx context.Context) error {
 		// Many functions return nil once their context has ended, although they have not done their work.
 		// Nothing tells those from one that has finished late, and a retry is safer than a lost job.
 		cause := context.Cause(ctx)
-		if err == nil && (errors.Is(cause, ErrStopped) || errors.Is(cause, ErrTimeLimit)) && j.Client().hasDefaults() {
+		if err == nil && (errors.Is(cause, ErrStopped) || errors.Is(cause, ErrTimeLimit)) {
 			err = cause
 		}
 		if err = j.conclude(err); err == nil {

@@ -177,7 +177,7 @@ func (j *Job) runBatch(ctx context.Context, args any) error {
 		return err
 	}
 	encoded, _ := marshal(map[string]any{"results": results})
-	if err := j.Client().unmarshal(encoded, args); err != nil {
+	if err := j.unmarshal(encoded, args); err != nil {
 		return j.mismatch(ctx, "the results of its children do not fit: %w", err)
 	}
 	return nil

@@ -3,8 +3,8 @@ package ftqueue
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"iter"
 	"log/slog"
@@ -77,8 +77,6 @@ func (j *Job) spawn(ctx context.Context, e *entry, children iter.Seq[NewJob], o 
 		part, taken = bundle{bytes: maxSaved}, taken[:0]
 		return err
 	}
-	// Only workers of 0.5.0 read head and last.
-	var head []byte
 	headFields := newTally(e.HeadFields)
 	seen, limit := 0, e.Sent+o.window-int(j.saver.counts().Live)
 	for child := range children {
@@ -86,17 +84,17 @@ func (j *Job) spawn(ctx context.Context, e *entry, children iter.Seq[NewJob], o 
 			continue
 		}
 		// The hash comes before OnSend, whose changes can differ between runs.
+		// Stored hashes are of values that are not addressable, so this is not the encoding that prepare gives the child.
 		if err := child.encode(); err != nil {
 			return Reject(err)
 		}
-		last, lastFields := digest([]byte(child.Task), child.Body), newTally(e.LastFields)
+		lastFields := newTally(e.LastFields)
 		if seen <= e.Checked {
-			head = digest(head, last)
 			headFields.addChild(seen, child)
 		} else {
 			lastFields.addChild(seen, child)
 		}
-		if seen == e.Sent {
+		if seen == e.Sent && !j.flow.checksOnlyCount(e) {
 			if path := cmp.Or(headFields.sums.difference(e.HeadFields), lastFields.sums.difference(e.LastFields)); path != "" {
 				return differs(fmt.Sprintf("the field %q", path))
 			}
@@ -113,7 +111,7 @@ func (j *Job) spawn(ctx context.Context, e *entry, children iter.Seq[NewJob], o 
 			return waiting{children: uint64(o.window / 2)}
 		}
 		if err := j.Client().prepare(ctx, &child, true); err != nil {
-			return refused(err)
+			return refusedSend(err)
 		}
 		if !o.noResults {
 			child.Headers[childHeader] = strconv.Itoa(j.flow.label + e.Sent)
@@ -123,7 +121,7 @@ func (j *Job) spawn(ctx context.Context, e *entry, children iter.Seq[NewJob], o 
 				return err
 			}
 		}
-		e.Sent, e.Head, e.Last = seen, head, last
+		e.Sent, e.Head = seen, nil
 		e.HeadFields, e.LastFields = maps.Clone(headFields.sums), lastFields.sums
 		taken = append(taken, spawned{child, *e})
 	}
@@ -144,17 +142,14 @@ func (j *Job) spawn(ctx context.Context, e *entry, children iter.Seq[NewJob], o 
 	return flush()
 }
 
-func digest(first, second []byte) []byte {
-	hash := sha256.Sum256(slices.Concat(first, second))
-	return hash[:12]
-}
-
 // Join returns the results of the children since the previous join, in the order of their spawns. Those of siblings follow.
 // It returns [ErrWaiting] while a child is live.
 //
 // If a child has failed, this job is dead. With [AllowFailures], that child's result is the zero R instead.
 // So is that of a child which was skipped for its key. See [Job.MissingResults].
-// With [Config.Defaults], a skip is no failure if R promises no result: any, struct{} or [json.RawMessage].
+// A skip is no failure if R promises no result: any, struct{} or [json.RawMessage].
+//
+// The worker needs the permission read or work on the queues of children with results. Without it, the job waits until that is granted.
 func Join[R any](ctx context.Context, job *Job, options ...FlowOption) (results []R, err error) {
 	f := &job.flow
 	err = job.logged(ctx, "join", "", func(e *entry) error {
@@ -183,7 +178,7 @@ func Join[R any](ctx context.Context, job *Job, options ...FlowOption) (results 
 			if o.needsResults || promisesResult(reflect.TypeFor[R]()) {
 				needed = len(gaps)
 			}
-			err = job.judgeChildren(ctx, e, counts, labels-reading.Got, needed, o)
+			err = job.judgeAndSave(ctx, e, counts, labels-reading.Got, needed, o)
 		}
 		if err == nil && labels-reading.Got > *e.Failed {
 			err = job.mistake("results that an earlier run has joined are lost: see `ftqueue check-bodies`")
@@ -196,6 +191,24 @@ func Join[R any](ctx context.Context, job *Job, options ...FlowOption) (results 
 		return job.decide(err)
 	})
 	return results, err
+}
+
+// joinAtEnd waits for the children that the function has not joined. It reads no result, and so needs no permission for any.
+// It saves no entry, because a Join that a deploy adds in its place would miss those results.
+func (j *Job) joinAtEnd(ctx context.Context) error {
+	return j.logged(ctx, "join", "", func(e *entry) error {
+		if e.Failed != nil {
+			return nil
+		}
+		if j.saver.counts().Live > 0 {
+			return j.decide(waiting{})
+		}
+		page, err := j.listResults(ctx, afterAll)
+		if err == nil {
+			err = j.judgeChildren(e, value(page.Children), 0, 0, flowOptions{})
+		}
+		return j.decide(err)
+	})
 }
 
 // promisesResult reports whether a zero value would pass for a result. A pointer counts, because callers expect none to be nil without an error.
@@ -258,7 +271,7 @@ func Fold[T, R any](ctx context.Context, job *Job, name string, children iter.Se
 			if !o.siblings && promisesResult(reflect.TypeFor[R]()) {
 				needed = e.Sent - e.Got
 			}
-			err = job.judgeChildren(ctx, e, counts, e.Sent-e.Got, needed, o)
+			err = job.judgeAndSave(ctx, e, counts, e.Sent-e.Got, needed, o)
 		}
 		if err == nil {
 			f.pass(e)
@@ -293,10 +306,9 @@ func (f *flow) newlySkipped(e *entry) int {
 func badOf(counts api.Children) int { return int(counts.Dead + counts.Removed + counts.Skipped) }
 
 // reopen forgets the verdict of a join or fold whose failed children were retried, unless more than steps has built on it.
-// In 0.5.0, a verdict was final.
 func (j *Job) reopen(e *entry) {
 	f, counts := &j.flow, j.saver.counts()
-	if !j.Client().hasDefaults() || e.failures() == 0 || (counts.Live == 0 && badOf(counts) >= e.Bad) {
+	if e.failures() == 0 || (counts.Live == 0 && badOf(counts) >= e.Bad) {
 		return
 	}
 	if later := f.Log[f.cursor+1:]; !slices.ContainsFunc(later, func(e entry) bool { return e.Call != "step" }) {
@@ -309,13 +321,15 @@ func (j *Job) reopen(e *entry) {
 // A sibling has the index -1. If saved was judged in an earlier run, it stops where that run did.
 func readResults[R any](ctx context.Context, job *Job, reading, saved *entry, labels int, afterPage func() error, take func(int, R)) (api.Children, error) {
 	for {
-		page, err := call(ctx, job.worker, job.Client().API.ListResults, api.ListResultsRequest{Lease: &job.Lease, After: reading.Through, PageSize: 1000})
-		if err != nil {
-			return api.Children{}, job.failed("list the results of its children", err)
+		after := reading.Through
+		if labels == 0 {
+			after = afterAll
 		}
-		job.saver.setCounts(page.Children)
+		page, err := job.listResults(ctx, after)
+		if err != nil {
+			return api.Children{}, err
+		}
 		counts := value(page.Children)
-		job.flow.firstFailure = page.FirstFailure
 		for _, row := range page.Results {
 			if saved.Failed != nil && row.Number > saved.Through {
 				return counts, nil
@@ -326,8 +340,9 @@ func readResults[R any](ctx context.Context, job *Job, reading, saved *entry, la
 				continue
 			}
 			var typed R
-			if err := job.Client().unmarshal(result.Value, &typed); err != nil {
-				return counts, job.unfitResult(ctx, result.Child, err)
+			if err := job.unmarshal(result.Value, &typed); err != nil {
+				// Other code can have written the result, whichever wrote the checkpoint.
+				return counts, job.differs(ctx, "the result of child %s does not fit: %w", result.Child, err)
 			}
 			take(index, typed)
 			reading.Got += 1 - result.Siblings
@@ -341,6 +356,31 @@ func readResults[R any](ctx context.Context, job *Job, reading, saved *entry, la
 	}
 }
 
+// No result has a higher number, so the page after it has only the counts and the first failure.
+const afterAll = 1 << 62
+
+// listResults ends the run at no cost if a permission is missing. The results stay, and an operator can grant it.
+func (j *Job) listResults(ctx context.Context, after uint64) (page *api.ListResultsResponse, _ error) {
+	var denial error
+	err := j.worker.persist(ctx, func() (err error) {
+		page, err = j.Client().API.ListResults(ctx, api.ListResultsRequest{Lease: &j.Lease, After: after, PageSize: 1000})
+		if refusal, _ := errors.AsType[*Error](err); value(refusal).Code == "permission_denied" {
+			denial, err = err, nil
+		}
+		return err
+	})
+	switch {
+	case denial != nil:
+		delay, _ := j.nextOffer()
+		return nil, forOtherCode(j.worker.spread(delay), denial)
+	case err != nil:
+		return nil, j.failed("list the results of its children", err)
+	}
+	j.saver.setCounts(page.Children)
+	j.flow.firstFailure = page.FirstFailure
+	return page, nil
+}
+
 // parseResult refuses a result that is malformed, or whose child belongs to another join.
 func parseResult(body []byte, firstLabel, labels int) (result childResult, index int, ok bool) {
 	ok = json.Unmarshal(body, &result) == nil && result.Value != nil && 0 <= result.Siblings && result.Siblings <= maxItems
@@ -352,9 +392,17 @@ func parseResult(body []byte, firstLabel, labels int) (result childResult, index
 	return result, index, ok && err == nil && firstLabel <= label && label < firstLabel+labels
 }
 
-// judgeChildren saves nothing if the join fails, so that a retry judges again.
+// judgeAndSave saves nothing if the join fails, so that a retry judges again.
+func (j *Job) judgeAndSave(ctx context.Context, e *entry, counts api.Children, missing, needed int, o flowOptions) error {
+	if err := j.judgeChildren(e, counts, missing, needed, o); err != nil {
+		return err
+	}
+	return j.record(ctx, e, api.SaveRequest{})
+}
+
+// judgeChildren notes its verdict in the entry.
 // The function relies on needed of the missing results. Only AllowFailures excuses those.
-func (j *Job) judgeChildren(ctx context.Context, e *entry, counts api.Children, missing, needed int, o flowOptions) error {
+func (j *Job) judgeChildren(e *entry, counts api.Children, missing, needed int, o flowOptions) error {
 	if counts.Live > 0 {
 		return waiting{}
 	}
@@ -362,31 +410,26 @@ func (j *Job) judgeChildren(ctx context.Context, e *entry, counts api.Children, 
 		e.Skipped = new(int(counts.Skipped))
 	}
 	bad := max(e.Bad-j.flow.joined.Bad, 0)
-	e.Failed, e.Excused = new(max(missing, bad)), 0
+	e.Failed = new(max(missing, bad))
 	skipped := min(j.flow.newlySkipped(e), *e.Failed)
-	if j.Client().hasDefaults() {
-		if e.Excused = skipped; !o.allowFailures {
-			e.Excused = min(skipped, max(*e.Failed-needed, 0))
-		}
+	if e.Excused = skipped; !o.allowFailures {
+		e.Excused = min(skipped, max(*e.Failed-needed, 0))
 	}
 	if e.failures() > 0 && !o.allowFailures {
 		cure := ""
 		if counts.Removed > 0 {
 			cure = "; after a removal, retry from the start"
-		} else if skipped > 0 && !j.Client().hasDefaults() {
-			cure = `; with Defaults "0.6", a skipped child is no failure unless its result is expected`
 		} else if skipped > e.Excused {
 			cure = "; a child that is skipped for its key has no result: use AllowFailures, or spawn with NoResults"
 		}
 		return Reject(fmt.Errorf("%d%s: %d dead, %d removed, %d skipped; %d without a result%s%s",
 			e.failures(), joinFailed, counts.Dead, counts.Removed, counts.Skipped, max(missing-bad, 0), cure, describe(j.flow.firstFailure)))
 	}
-	err := j.record(ctx, e, api.SaveRequest{})
-	if err == nil && e.Excused > 0 {
+	if e.Excused > 0 {
 		j.log(slog.LevelWarn, fmt.Sprintf("goes on without %d of its children, which were skipped for their deduplication keys: "+
 			"the jobs that hold those keys may not have ended", e.Excused))
 	}
-	return err
+	return nil
 }
 
 const joinFailed = " of its children failed"

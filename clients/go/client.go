@@ -1,4 +1,4 @@
-// Package ftqueue sends and runs the jobs of an FTQueue cluster of release 0.5.0 or later.
+// Package ftqueue sends and runs the jobs of an FTQueue cluster.
 //
 // A [Task] names a function and the type of its arguments. A [Client] sends jobs, and a [Worker] runs each at least once.
 // README.md is the guide.
@@ -16,6 +16,7 @@ import (
 	"sync"
 
 	"ftqueue/api"
+	"ftqueue/internal/cron"
 )
 
 // A Client calls a cluster. It fails over between replicas, and its retries count once. Goroutines can share it.
@@ -26,14 +27,13 @@ type Client struct {
 	close  func()
 	// The spec of each task that its workers handle, by queue and name; and the names for which checkFit has warned.
 	handled, unfit sync.Map
+	// The MaxAge that its workers declare, by queue.
+	maxAges sync.Map
 }
 
 // NewClient checks the settings and their files. It connects at the first call.
 func NewClient(config Config) (*Client, error) {
 	c := &Client{API: api.Client{Caller: config.Caller}, config: config, close: func() {}}
-	if config.Defaults != "" && config.Defaults != "0.6" {
-		return nil, fmt.Errorf(`ftqueue: this library has no Defaults %q: use "0.6"`, config.Defaults)
-	}
 	if config.Caller == nil {
 		tokens := &tokenSource{}
 		if err := c.config.complete(tokens); err != nil {
@@ -133,7 +133,8 @@ func (c *Client) Publish(ctx context.Context, topic string, args any, options ..
 // For a schedule that belongs to the code, use [Worker.Schedule].
 //
 // The cluster sends the job at each time of cron, such as "@daily" or "CRON_TZ=Europe/Berlin 30 2 * * MON-FRI".
-// An interval such as "@every 10s" or "@every 1h30m" needs FTQueue 0.6.0. It fires at its multiples since 1970: 1 s to 366 days.
+// An interval such as "@every 10s" or "@every 1d12h" fires at its multiples since 1970: 1 s to 366 days.
+// The DueTime of each job is in the schedule's zone: UTC, unless cron names another.
 func (c *Client) Schedule(ctx context.Context, name, cron string, job NewJob) error {
 	schedule, err := c.newSchedule(name, cron, job)
 	if err == nil {
@@ -142,9 +143,16 @@ func (c *Client) Schedule(ctx context.Context, name, cron string, job NewJob) er
 	return err
 }
 
-func (c *Client) newSchedule(name, cron string, job NewJob) (api.Schedule, error) {
-	err := cmp.Or(c.encode(&job), c.checkFit(job, job, false))
-	return api.Schedule{Queue: job.Queue, Name: name, Cron: cron, Item: &job.NewItem}, err
+func (c *Client) newSchedule(name, times string, job NewJob) (api.Schedule, error) {
+	if err := c.checkUse(job); err != nil {
+		return api.Schedule{}, err
+	}
+	if err := job.complete(); err != nil {
+		return api.Schedule{}, err
+	}
+	_, zone := cron.Plain(times)
+	job.Headers[zoneHeader] = cmp.Or(zone, "UTC")
+	return api.Schedule{Queue: job.Queue, Name: name, Cron: times, Item: &job.NewItem}, c.checkFit(job, job, false)
 }
 
 func (c *Client) prepare(ctx context.Context, job *NewJob, inJob bool) error {
@@ -155,19 +163,11 @@ func (c *Client) prepare(ctx context.Context, job *NewJob, inJob bool) error {
 			return err
 		}
 	}
-	if err := c.encode(job); err != nil {
+	if err := c.checkUse(*job); err != nil {
+		return err
+	}
+	if err := job.complete(); err != nil {
 		return err
 	}
 	return c.checkFit(given, *job, inJob || ctx.Value(jobKey{}) != nil)
-}
-
-func (c *Client) encode(job *NewJob) error {
-	c.scope(job)
-	defer func(args any) { job.Args = args }(job.Args)
-	job.Args = c.addressable(job.Args)
-	err := job.encode()
-	if err == nil && !job.isForwarded && c.refusesText(job.Args, job.Body) {
-		return invalid("cannot encode a job of %s: %v", cmp.Or(job.Task, job.Topic), errNotUTF8)
-	}
-	return err
 }

@@ -122,17 +122,17 @@ func TestAForgottenNameIsReplacedOnlyIfNoTryCanHaveCounted(t *testing.T) {
 	s.equal(names[2].Number == 1 && names[2].Client != names[0].Client, true)
 }
 
-func TestAnOlderReplicaIsNamedOrPassed(t *testing.T) {
+func TestAReplicaWithoutConnectIsNamedOrPassed(t *testing.T) {
 	grpc := func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/grpc")
 		w.Header().Set("Grpc-Status", "12")
 	}
-	old := mock(t, map[string]http.HandlerFunc{"health": grpc, "Publish": grpc})
-	s := newSite(t, connect(t, old))
+	other := mock(t, map[string]http.HandlerFunc{"health": grpc, "Publish": grpc})
+	s := newSite(t, connect(t, other))
 	err := s.client.Publish(s.ctx, "news", nil)
 	s.is(err, ftqueue.ErrUnsupported)
-	s.equal(strings.Contains(err.Error(), "0.5.0"), true)
-	s.is(connect(t, old, mock(t, nil)).Publish(s.ctx, "news", nil), nil)
+	s.has(err.Error(), "speaks only gRPC")
+	s.is(connect(t, other, mock(t, nil)).Publish(s.ctx, "news", nil), nil)
 }
 
 func TestItLearnsOnlyEndpointsThatLeadToTheExpectedReplica(t *testing.T) {

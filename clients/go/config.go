@@ -22,23 +22,8 @@ import (
 // Config has the settings of a [Client]. Files are read again for each connection.
 type Config struct {
 	// App names the application. Its workers then remove the schedules, subscriptions and settings that a deploy drops.
-	// Programs that declare different things for one queue need different names.
+	// A worker with schedules or topics needs it. Programs that declare different things for one queue need different names.
 	App string
-	// Defaults chooses the best defaults of a release: set it to "0.6". That is safe in a live application. If empty, all stays as in 0.5.0.
-	//
-	//   - Each task and each topic has its own deduplication keys.
-	//   - [MaxAttempts] can exceed the queue's default of 20.
-	//   - A child that is skipped for its key is no failure, unless its result is expected: see [Join].
-	//   - After [AllowFailures], a retry of the failed children judges the join again.
-	//   - A function that returns nil after its [TimeLimit] or [Worker.Abort] has ended its context counts as stopped, not as done.
-	//   - In a value of type any, an integer that a float64 would round arrives as an int64, a uint64 or else a json.Number.
-	//   - A field whose MarshalJSON has a pointer receiver, such as a big.Int, is encoded by that method.
-	//   - A string that is not valid UTF-8 is refused in arguments, results, steps and signals, instead of arriving with U+FFFD.
-	//   - Outside a job, a job or an event is refused if a task that this client's workers handle cannot decode it.
-	//   - A call after a failed step ends the attempt with that step's error. Without it, the job is dead.
-	//   - A worker creates the dead-letter queues that its settings name.
-	//   - A worker with schedules or topics needs App.
-	Defaults string
 	// Endpoints has HOST:PORT of each replica, or one name for all. Default: FTQUEUE_ENDPOINTS, or those of `ftqueue cluster`.
 	Endpoints []string
 	// Timeout limits all tries of a call together. Default: 10 s.

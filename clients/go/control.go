@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"ftqueue/api"
@@ -15,7 +14,7 @@ type JobRef struct {
 	Queue string
 	ID    uint64
 	Key   string
-	// Scope is the task or topic that has the Key. It counts only with [Config.Defaults]. If empty, any can have it.
+	// Scope is the task or topic that has the Key. If empty, any can have it.
 	Scope string
 	// Topics are the patterns of the task. Events that match them count too, whatever their scope.
 	Topics []string
@@ -53,7 +52,7 @@ func (c *Client) finderOf(ctx context.Context, job JobRef) *finder {
 // It reports whether there was a job to cancel.
 func (c *Client) Cancel(ctx context.Context, job JobRef) (cancelled bool, err error) {
 	_, key, err := job.target()
-	search := api.FindItemsRequest{Queue: job.Queue, IDsOnly: c.scopeOf(job) == "", Filter: &api.ItemFilter{Key: value(key)}}
+	search := api.FindItemsRequest{Queue: job.Queue, IDsOnly: job.scope() == "", Filter: &api.ItemFilter{Key: value(key)}}
 	for more := true; more && err == nil; more = search.PageToken != "" {
 		page := &api.FindItemsResponse{IDs: []uint64{job.ID}}
 		if key != nil {
@@ -83,7 +82,7 @@ func (c *Client) cancelLetters(ctx context.Context, job JobRef) (changed uint64,
 
 // reached leaves out the items of other tasks, and superseded ones. Filters still find those, but their key and scope do not.
 func (f *finder) reached(job JobRef, items []api.Item) (ids []uint64) {
-	scope, newest := f.client.scopeOf(job), map[string]uint64{}
+	scope, newest := job.scope(), map[string]uint64{}
 	isWanted := within(scope)
 	if s := f.client.subscriberOf(f.ctx, job); s != nil {
 		isWanted = s.sees
@@ -122,7 +121,7 @@ type FlowChange struct {
 
 // CancelFlow cancels a job and its descendants, also those that start meanwhile. By key, it cancels all jobs with that key.
 // Like [Client.Cancel], it reaches failed jobs and dead letters. Dead descendants stay as they are.
-// It needs FTQueue 0.6.0, and the permission manage on each queue of the flow. It fails with [ErrNotFound] if there is no such job.
+// It needs the permission manage on each queue of the flow. It fails with [ErrNotFound] if there is no such job.
 func (c *Client) CancelFlow(ctx context.Context, job JobRef) (sum FlowChange, err error) {
 	scopes, err := c.scopesToChange(ctx, job, false)
 	if err == nil {
@@ -170,7 +169,7 @@ func (c *Client) RestartFlow(ctx context.Context, job JobRef) (FlowChange, error
 
 // retry makes the call in the scope of the newest job.
 func (c *Client) retry(ctx context.Context, job JobRef, call func(scope string, sum *FlowChange) error) (sum FlowChange, err error) {
-	scopes := []string{c.scopeOf(job)}
+	scopes := []string{job.scope()}
 	if s := c.subscriberOf(ctx, job); s != nil {
 		scopes, err = s.unlessDenied(s.toRead())
 	}
@@ -184,7 +183,7 @@ func (c *Client) scopesToChange(ctx context.Context, job JobRef, oneJob bool) ([
 	if s := c.subscriberOf(ctx, job); s != nil {
 		return s.toChange(oneJob)
 	}
-	return []string{c.scopeOf(job)}, nil
+	return []string{job.scope()}, nil
 }
 
 // changeFlow adds its counts to sum.
@@ -200,13 +199,6 @@ func (c *Client) changeFlow(ctx context.Context, job JobRef, scope string, actio
 			sum.Unreached + page.Unreached, sum.Gone + page.Gone, sum.Skipped + page.Skipped,
 		}
 		request.PageToken = page.NextPageToken
-	}
-	return explainOld(err, "a change of a whole flow")
-}
-
-func explainOld(err error, what string) error {
-	if errors.Is(err, ErrUnsupported) {
-		return fmt.Errorf("%s needs FTQueue 0.6.0 on all replicas: %w", what, err)
 	}
 	return err
 }

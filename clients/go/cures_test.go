@@ -31,16 +31,6 @@ func TestTwoSchedulesWithOneKeyAndOtherArgumentsWarn(t *testing.T) {
 	s.has(s.log.String(), "schedule=s2 other=s0")
 }
 
-func TestTheGroupOfATaskWithTopicsWarns(t *testing.T) {
-	s, _ := onFake(t)
-	s.task("audit", square, ftqueue.Topics("order.*"))
-	s.task("preview", square, ftqueue.Topics("page.saved"), ftqueue.Group("pages"))
-	s.equal(strings.Count(s.log.String(), "give them to Publish"), 1)
-	s.has(s.log.String(), "task=preview")
-	s.task("index", square, ftqueue.Topics("page.made"), ftqueue.Key("page"))
-	s.has(s.log.String(), "task=index")
-}
-
 func TestEachRefusalAtASendOrADefinitionHasItsCure(t *testing.T) {
 	s, _ := onFake(t)
 	type texts struct {

@@ -21,6 +21,9 @@ func (w *Worker) SetQueue(request api.SetQueueRequest) {
 	if !reflect.DeepEqual(r, api.SetQueueRequest{Queue: r.Queue, Paused: r.Paused, LeaseDuration: r.LeaseDuration, MaxAttempts: r.MaxAttempts, Policy: r.Policy}) {
 		panic("ftqueue: a worker declares only Paused, LeaseDuration, MaxAttempts and Policy: use client.API.SetQueue for the rest")
 	}
+	if age := value(r.Policy).MaxAge; age != nil {
+		w.client.maxAges.Store(r.Queue, *age)
+	}
 	merged := settings{}
 	maps.Copy(merged, w.settings[r.Queue])
 	maps.Copy(merged, settingsIn(r, false))
@@ -61,7 +64,7 @@ func (w *Worker) Declare(ctx context.Context) error {
 
 func (w *Worker) checkName() error {
 	declares := func(queue string) bool { return len(w.schedules[queue])+len(w.patterns(queue)) > 0 }
-	if c := w.client; c.hasDefaults() && c.config.App == "" && slices.ContainsFunc(w.claims(), declares) {
+	if w.client.config.App == "" && slices.ContainsFunc(w.claims(), declares) {
 		return errors.New("ftqueue: an app with schedules or topics needs a name, so that a deploy removes old ones: set Config.App")
 	}
 	return nil
@@ -172,17 +175,14 @@ func (w *Worker) storeSettings(ctx context.Context, queue string) error {
 		return err
 	}
 	// Without its dead-letter queue, a job would stay dead in its own.
-	if letters := value(request.Policy.DeadQueue); letters != "" && w.client.hasDefaults() {
+	if letters := value(request.Policy.DeadQueue); letters != "" {
 		if _, err := w.client.API.SetQueue(ctx, api.SetQueueRequest{Queue: letters}); unless(err, ErrDenied, ErrFull) != nil {
 			return err
 		}
 	}
-	overridden, others := w.settingsDrift(response.Queue)
+	overridden, _ := w.settingsDrift(response.Queue)
 	for _, line := range overridden {
 		w.config.Logger.Info(line)
-	}
-	for _, line := range others {
-		w.config.Logger.Warn(line + ": the cluster may be older than 0.6.0")
 	}
 	return nil
 }

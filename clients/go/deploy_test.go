@@ -38,7 +38,7 @@ func TestDeployThatChangesOnlyTheFormOfAnInputLetsItsFlowsGoOn(t *testing.T) {
 	for name, c := range map[string]struct{ later, drop, wanted string }{
 		"order":        {later: `{"old": 1, "tags": ["b", "a"], "to": {"age": 0, "name": "ada"}}`},
 		"fields":       {later: `{"to": {"name": "ada", "title": "Dr"}, "tags": ["a", "b"], "new": [1]}`},
-		"of 0.5.0":     {later: `{"new": 1}`, drop: `,"head_fields":{.*?}`},
+		"no hashes":    {later: `{"new": 1}`, drop: `,"head_fields":{.*?}`},
 		"value":        {later: strings.Replace(first, "0", "1", 1), wanted: `input differs from that of an earlier run, in the field "to.age"`},
 		"list":         {later: strings.Replace(first, `"b"`, `"c"`, 1), wanted: `"tags[]"`},
 		"emptied list": {later: strings.Replace(first, `"a", "b"`, ``, 1), wanted: `"tags"`},
@@ -100,8 +100,8 @@ func TestDeployLeavesAJobToOtherCodeForADay(t *testing.T) {
 }
 
 func TestAParentWaitsForCodeThatCanReadItsChildsResult(t *testing.T) {
-	old, fake := onFake(t)
-	s, isNew := old.switched(), false
+	s, fake := onFake(t)
+	isNew := false
 	price := ftqueue.NewResultTask[number, float64]("price", ftqueue.Queue(s.queue))
 	price.Handle(s.worker, func(context.Context, *ftqueue.Job, number) (float64, error) { return 1.5, nil })
 	id := s.send(s.task("book", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {

@@ -14,7 +14,7 @@ var (
 	ErrLeaseLost      = errors.New("the job's lease was lost")
 	ErrInvalidRequest = errors.New("invalid request")
 	ErrDenied         = errors.New("credentials or permissions are missing")
-	ErrUnsupported    = errors.New("the replica is too old")
+	ErrUnsupported    = errors.New("the cluster is older than this library")
 )
 
 var kinds = map[string]error{

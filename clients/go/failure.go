@@ -22,7 +22,7 @@ type Failure[A any] struct {
 }
 
 // OnFailure gives the worker the task's failure handler. Call it before the worker runs, for each worker that has the task.
-// It needs FTQueue 0.6.0. It panics if the task has a handler already, or a name of more than 89 bytes.
+// It panics if the task has a handler already, a name of more than 89 bytes, or [Topics]: events name no task, so they fire no handler.
 //
 // The cluster adds one job of the task NAME.on_failure for each death, also by a crash, a cancel or an expiry.
 // That job has default retries and the task's time limit, and can use steps and follow-ups. No worker turns a handler off: ftqueue set --no-on-failure does.
@@ -31,7 +31,8 @@ func (t Task[A]) OnFailure(worker *Worker, function func(context.Context, *Job, 
 		panic(fmt.Sprintf("ftqueue: the name %q is too long for a task with a failure handler", t.Name()))
 	}
 	if len(t.spec.topics) > 0 {
-		worker.config.Logger.Warn("a task's OnFailure does not run for events, because those name no task", "task", t.Name())
+		const cure = "check job.IsLastAttempt() in the task, or give its queue a DeadQueue"
+		panic(fmt.Sprintf("ftqueue: the OnFailure of the task %q would not run for its events: %s", t.Name(), cure))
 	}
 	h := &handler{spec: spec{defaults: NewJob{Task: t.Name() + handlerSuffix, Queue: t.spec.defaults.Queue}}, place: placeOf(function), isOnFailure: true}
 	h.timeLimit = t.spec.timeLimit
@@ -49,9 +50,9 @@ func (t Task[A]) OnFailure(worker *Worker, function func(context.Context, *Job, 
 func argsOfDead[A any](job *Job) (none A, err error) {
 	var body struct{ Arguments A }
 	if job.Headers[batchHeader] != "" {
-		err = job.Client().unmarshal(job.Body, &body)
+		err = job.unmarshal(job.Body, &body)
 	} else if len(bytes.TrimSpace(job.Body)) > 0 {
-		err = job.Client().unmarshal(job.Body, &body.Arguments)
+		err = job.unmarshal(job.Body, &body.Arguments)
 	}
 	if err != nil {
 		return none, err

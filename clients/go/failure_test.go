@@ -107,16 +107,7 @@ func TestFailureOfAChildKeepsItsCauseThroughAnyNesting(t *testing.T) {
 }
 
 func TestFailedFlowIsJudgedAgainByARetryAndRunsFromTheStartByARestart(t *testing.T) {
-	retryAndRestart(t, (*site).switched, 3)
-}
-
-func TestWithoutDefaultsARetryLeavesTheVerdictOfAJoin(t *testing.T) {
-	retryAndRestart(t, func(s *site) *site { return s }, 1)
-}
-
-func retryAndRestart(t *testing.T, program func(*site) *site, sumAfterRetry int) {
 	onBoth(t, func(s *site) {
-		s = program(s)
 		var isMended atomic.Bool
 		var steps atomic.Int32
 		child := s.task("child", func(_ context.Context, _ *ftqueue.Job, n int) (int, error) {
@@ -154,10 +145,10 @@ func retryAndRestart(t *testing.T, program func(*site) *site, sumAfterRetry int)
 			isMended.Store(true)
 			s.equal(must(s.client.RetryFlow(s.ctx, parent.ByID(id))), ftqueue.FlowChange{Jobs: 1, Descendants: 1})
 			s.drain()
-			s.equal([]any{sums, steps.Load()}, []any{[]int{1, sumAfterRetry}, int32(1)})
+			s.equal([]any{sums, steps.Load()}, []any{[]int{1, 3}, int32(1)})
 			must(s.client.RestartFlow(s.ctx, parent.ByID(id)))
 			s.drain()
-			s.equal([]any{sums, steps.Load()}, []any{[]int{1, sumAfterRetry, 3}, int32(2)})
+			s.equal([]any{sums, steps.Load()}, []any{[]int{1, 3, 3}, int32(2)})
 		}
 	})
 }

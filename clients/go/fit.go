@@ -18,10 +18,6 @@ type reader struct {
 //
 // OnSend can complete the arguments, or wrap them for a middleware. So they must fit either before or after it.
 func (c *Client) checkFit(before, after NewJob, inJob bool) error {
-	// A program for 0.5.0 does not expect its UnmarshalJSON to run here.
-	if !c.hasDefaults() {
-		return nil
-	}
 	if _, err := c.misfit(before); err == nil {
 		return nil
 	}
@@ -50,8 +46,8 @@ func (c *Client) misfit(job NewJob) (task reader, _ error) {
 		job.Args = batch.args
 	}
 	for _, r := range c.readersOf(job) {
-		if body, err := marshal(c.addressable(job.Args)); err == nil && string(body) != "null" {
-			if err := c.decodeArgs(body, job.Topic != "", reflect.New(r.args).Interface()); err != nil {
+		if body, err := marshal(addressable(job.Args)); err == nil && string(body) != "null" {
+			if err := decodeArgs(body, job.Topic != "", reflect.New(r.args).Interface()); err != nil {
 				return r, err
 			}
 		}

@@ -17,9 +17,8 @@ type explosive struct{}
 
 func (*explosive) UnmarshalJSON([]byte) error { panic("no") }
 
-func TestWhatItsOwnTaskCannotReadIsRefusedOnlyWithDefaults(t *testing.T) {
-	old, _ := onFake(t)
-	s := old.with(ftqueue.Config{Defaults: "0.6"})
+func TestWhatItsOwnTaskCannotReadIsRefused(t *testing.T) {
+	s, _ := onFake(t)
 	alarm := ftqueue.NewTask[struct{ Level level }]("alarm", ftqueue.Queue(s.queue))
 	s.is(failure(s.client.Send(s.ctx, alarm.With(struct{ Level level }{}))), nil) // Its workers can be in another language.
 	alarm.Handle(s.worker, func(context.Context, *ftqueue.Job, struct{ Level level }) error { return nil })
@@ -32,7 +31,6 @@ func TestWhatItsOwnTaskCannotReadIsRefusedOnlyWithDefaults(t *testing.T) {
 		ftqueue.Event("numbers.new", text),
 	} {
 		s.has(fmt.Sprint(failure(s.client.Send(s.ctx, job))), "cannot read the arguments")
-		s.is(failure(old.client.Send(s.ctx, job)), nil)
 	}
 	s.has(fmt.Sprint(s.client.Schedule(s.ctx, "daily", "@daily", alarm.With(struct{ Level level }{}))), "cannot read")
 
@@ -48,8 +46,8 @@ func TestWhatItsOwnTaskCannotReadIsRefusedOnlyWithDefaults(t *testing.T) {
 }
 
 func TestOnSendCanWrapTheArguments(t *testing.T) {
-	old, _ := onFake(t)
-	s := old.with(ftqueue.Config{Defaults: "0.6", OnSend: func(_ context.Context, job *ftqueue.NewJob) error {
+	s, _ := onFake(t)
+	s = s.with(ftqueue.Config{OnSend: func(_ context.Context, job *ftqueue.NewJob) error {
 		job.Args = map[string]any{"sealed": job.Args}
 		return nil
 	}})

@@ -47,9 +47,9 @@ type entry struct {
 	Value   json.RawMessage `json:"value,omitzero"`
 	Sent    int             `json:"sent,omitzero"`
 	Checked int             `json:"checked,omitzero"`
-	Head    []byte          `json:"head,omitzero"`
-	Last    []byte          `json:"last,omitzero"`
-	// The inputs of Head by field, and that of Last if it is not among those.
+	// Only an entry of 0.6.0 or earlier has it: see checksOnlyCount.
+	Head []byte `json:"head,omitzero"`
+	// The hashes of the first Checked inputs, and those of the last one sent if it is not among them.
 	HeadFields fields `json:"head_fields,omitempty"`
 	LastFields fields `json:"last_fields,omitempty"`
 	Ended      bool   `json:"ended,omitzero"`
@@ -65,8 +65,7 @@ type entry struct {
 	Until time.Time `json:"until,omitzero"`
 }
 
-// failures leaves out the skipped children that Defaults has excused.
-// Failed includes them, because a worker of 0.5.0 takes any further gap for a lost result.
+// failures leaves out the skipped children that were excused. Failed includes them, because any further gap is a lost result.
 func (e *entry) failures() int { return value(e.Failed) - e.Excused }
 
 // flow is one run's way through the checkpoint. Only the call that has set busy uses the fields below it.
@@ -96,6 +95,8 @@ type flow struct {
 	read         []uint64
 	sender       string
 	hasMadeSpace bool
+	// Whether this run has read a long number, or a due time with a zone.
+	readsOtherwise bool
 	// When the run began, or finished its latest new step.
 	since time.Time
 }
@@ -178,7 +179,7 @@ func (j *Job) logged(ctx context.Context, call, name string, body func(*entry) e
 		return verdict
 	case f.failedStep != "" && f.failedStep != this:
 		why := fmt.Errorf("%s follows %s, which failed: handle that error inside the step. %s", this, f.failedStep, useOnFailure)
-		if !strings.HasPrefix(f.failedStep, "step ") || !j.Client().hasDefaults() {
+		if !strings.HasPrefix(f.failedStep, "step ") {
 			return j.mistake("%w", why)
 		}
 		j.log(slog.LevelWarn, "skips a call: "+why.Error())
@@ -265,14 +266,14 @@ func (j *Job) record(ctx context.Context, e *entry, request api.SaveRequest, chi
 }
 
 func (j *Job) setValue(e *entry, value any) (err error) {
-	if e.Value, err = j.Client().marshal(value); err != nil {
+	if e.Value, err = marshalValue(value); err != nil {
 		return j.mistake("the value of %s %q is not JSON: %w", e.Call, e.Name, err)
 	}
 	return nil
 }
 
 func readValue[T any](ctx context.Context, job *Job, e *entry) (value T, err error) {
-	if err := job.Client().unmarshal(e.Value, &value); err != nil {
+	if err := job.unmarshal(e.Value, &value); err != nil {
 		return value, job.mismatch(ctx, "code changed: the saved value of %s %q does not fit: %w", e.Call, e.Name, err)
 	}
 	return value, nil
@@ -358,7 +359,7 @@ func (j *Job) endFlow(ctx context.Context) error {
 		return j.decide(nil)
 	}
 	if f.unjoined {
-		if _, err := Join[json.RawMessage](ctx, j); err != nil {
+		if err := j.joinAtEnd(ctx); err != nil {
 			return err
 		}
 	}

@@ -161,7 +161,6 @@ func TestFlowMistakesAreLoudEvenIfTheirErrorsAreIgnored(t *testing.T) {
 	nothing := func() (any, error) { return nil, nil }
 	for text, first := range map[string]func(*ftqueue.Job) (any, error){
 		"one at a time":                 func(job *ftqueue.Job) (any, error) { return ftqueue.Step(s.ctx, job, "inner", nothing) },
-		"inside the step":               func(*ftqueue.Job) (any, error) { return nil, errors.New("busy") },
 		"is not JSON":                   func(*ftqueue.Job) (any, error) { return nothing, nil },
 		"only 64 KiB: make fewer steps": func(*ftqueue.Job) (any, error) { return strings.Repeat("x", 64<<10), nil },
 		"outside the step": func(job *ftqueue.Job) (any, error) {
@@ -181,8 +180,7 @@ func TestFlowMistakesAreLoudEvenIfTheirErrorsAreIgnored(t *testing.T) {
 }
 
 func TestARejectStandsAlthoughADeferredStepFollows(t *testing.T) {
-	old, _ := onFake(t)
-	s := old.with(ftqueue.Config{Defaults: "0.6"})
+	s, _ := onFake(t)
 	id := s.send(s.task("pay", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
 		defer func() { _, _ = ftqueue.Step(ctx, job, "tidy", func() (int, error) { return 0, nil }) }()
 		_, err := ftqueue.Step(ctx, job, "charge", func() (int, error) { return 0, errors.New("busy") })
@@ -190,4 +188,38 @@ func TestARejectStandsAlthoughADeferredStepFollows(t *testing.T) {
 	}), 0)
 	s.drain()
 	s.isDead(id, "declined")
+}
+
+func TestAParentWaitsForThePermissionToReadItsResults(t *testing.T) {
+	inBubble(t, func(s *site, fake *proxy) {
+		isGranted := false
+		fake.intercept(func(request any) error {
+			// As a cluster does, it refuses only a page that would have a result.
+			if r, ok := request.(*api.ListResultsRequest); ok && r.After < 2 && !isGranted {
+				return &ftqueue.Error{Code: "permission_denied", Message: "needs read on parts", Metadata: map[string]string{"right": "read"}}
+			}
+			return nil
+		})
+		child := s.task("square", square)
+		reader := s.task("reader", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
+			return ftqueue.Fold(ctx, job, "sum", child.Each(numbers(3)), 0, func(sum, n int) int { return sum + n })
+		}, keep, ftqueue.MaxAttempts(1))
+		starter := s.task("starter", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
+			if _, err := child.FanOut(ctx, job, "joined", numbers(2), ftqueue.NoResults()); err != nil {
+				return 0, err
+			}
+			return 1, ftqueue.Spawn(ctx, job, "left", child.Each(numbers(2)))
+		}, keep)
+		id, other := s.send(reader, 0), s.send(starter, 0)
+		for range 3 {
+			s.drain()
+			s.isOffered(id, "needs read on parts")
+			time.Sleep(day)
+			fake.Advance(time.Minute)
+		}
+		s.equal(must(starter.Status(s.ctx, s.client, other)).State, "done")
+		isGranted = true
+		s.drain()
+		s.equal(must(reader.Result(s.ctx, s.client, id)), 5)
+	})
 }

@@ -2,6 +2,7 @@ package ftqueue
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
@@ -25,6 +26,10 @@ func (f fields) difference(earlier fields) string {
 	}
 	return ""
 }
+
+// checksOnlyCount is true if a correct run can miss the hashes of a spawn's entry. A worker of 0.6.0 gave a due time in its
+// machine's zone. It could also round each number in an interface to a float64, and its entry does not say whether it did.
+func (f *flow) checksOnlyCount(e *entry) bool { return e.Head != nil && f.readsOtherwise }
 
 // A tally computes fields. It has room for all paths of an earlier run, so new ones cannot displace those.
 type tally struct {
@@ -74,7 +79,8 @@ func (t *tally) add(position int, path string, value any) {
 	}
 	// A zero value adds nothing, so omitempty makes no difference.
 	if value != nil && value != false && value != "" && value != json.Number("0") {
-		sum += binary.BigEndian.Uint32(digest(nil, fmt.Appendf(nil, "%d %v", position, value)))
+		hash := sha256.Sum256(fmt.Appendf(nil, "%d %v", position, value))
+		sum += binary.BigEndian.Uint32(hash[:])
 	}
 	t.sums[path] = sum
 }

@@ -174,7 +174,7 @@ func (l *link) lost(reason, why string) *Error {
 
 func (l *link) refusal(response *http.Response, body []byte) *Error {
 	if speaksOnlyGRPC(response) {
-		message := "the replica at " + l.endpoint + " speaks only gRPC: this client needs FTQueue 0.5.0 or later, with Connect turned on"
+		message := "the replica at " + l.endpoint + " speaks only gRPC, but this library speaks Connect"
 		return notExecuted("unimplemented", "REPLICA_TOO_OLD", message)
 	}
 	err := new(Error)

@@ -47,15 +47,7 @@ func (j *Job) mismatch(ctx context.Context, format string, args ...any) error {
 	return j.differs(ctx, format, args...)
 }
 
-// unfitResult is a mismatch of a child's result. Other code can have written that, whichever wrote the checkpoint.
-func (j *Job) unfitResult(ctx context.Context, child string, err error) error {
-	end := j.mismatch
-	if j.Client().hasDefaults() {
-		end = j.differs
-	}
-	return end(ctx, "the result of child %s does not fit: %w", child, err)
-}
-
+// differs lets the job wait a day for a worker that fits.
 func (j *Job) differs(ctx context.Context, format string, args ...any) error {
 	f := &j.flow
 	if j.decide(nil) != nil || len(f.Log) == 0 {

@@ -3,15 +3,13 @@ package ftqueue
 import (
 	"bytes"
 	"cmp"
-	"crypto/sha256"
 	"encoding/json"
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"ftqueue/api"
+	"ftqueue/internal/names"
 	"ftqueue/internal/wire"
 )
 
@@ -25,7 +23,7 @@ const (
 )
 
 // The headers of docs/reference/task-convention.md.
-const taskHeader, childHeader, batchHeader, typedHeader = "task", "ftqueue-child", "ftqueue-batch", "ftqueue-typed"
+const taskHeader, childHeader, batchHeader, typedHeader, zoneHeader = "task", "ftqueue-child", "ftqueue-batch", "ftqueue-typed", "ftqueue-time-zone"
 
 // A NewJob is a job that has not been sent. [Task.With], [Task.After] and [Event] make one.
 type NewJob struct {
@@ -58,6 +56,17 @@ func (j NewJob) with(args any, options []Option) NewJob {
 	return j
 }
 
+// complete makes the job ready for a request.
+func (j *NewJob) complete() error {
+	defer func(args any) { j.Args = args }(j.Args)
+	j.Args, j.KeyScope = addressable(j.Args), j.scope()
+	err := j.encode()
+	if err == nil && !j.isForwarded && losesText(j.Args, j.Body) {
+		return invalid("cannot encode a job of %s: %v", cmp.Or(j.Task, j.Topic), errNotUTF8)
+	}
+	return err
+}
+
 func (j *NewJob) encode() (err error) {
 	if j.Body, err = marshal(j.Args); err != nil {
 		return invalid("cannot encode a job of %s: %v", cmp.Or(j.Task, j.Topic), err)
@@ -74,7 +83,7 @@ func (j *NewJob) encode() (err error) {
 	Headers(nil)(j)
 	// A job can pass its headers on, but these describe only that job.
 	maps.DeleteFunc(j.Headers, func(name, _ string) bool {
-		return !j.isForwarded && slices.Contains([]string{taskHeader, childHeader, batchHeader, typedHeader}, name)
+		return !j.isForwarded && slices.Contains([]string{taskHeader, childHeader, batchHeader, typedHeader, zoneHeader}, name)
 	})
 	if j.Task != "" {
 		j.Headers[taskHeader] = j.Task
@@ -95,13 +104,7 @@ func marshal(value any) ([]byte, error) {
 	return bytes.TrimSpace(buffer.Bytes()), err
 }
 
-// shortened fits a name into 100 bytes, in the same way as the other libraries.
-func shortened(name string) string {
-	if len(name) <= 100 {
-		return name
-	}
-	return fmt.Sprintf("%s#%x", strings.ToValidUTF8(name[:35], ""), sha256.Sum256([]byte(name)))
-}
+func shortened(name string) string { return names.Shortened(name) }
 
 // An Option applies to one job. As a [TaskOption], it is the default for all jobs of the task.
 type Option func(*NewJob)
@@ -110,6 +113,7 @@ type Option func(*NewJob)
 func Queue(name string) Option { return func(j *NewJob) { j.Queue = name } }
 
 // Delay runs the job no sooner than this: up to 366 days.
+// A send is refused if the job's MaxAge, or the one that a worker of the client declares for its queue, would remove it first.
 func Delay(delay time.Duration) Option {
 	return func(j *NewJob) { j.Delay, j.DueTime = new(max(delay, 0)), time.Time{} }
 }
@@ -124,7 +128,8 @@ func Priority(priority int32) Option { return func(j *NewJob) { j.Priority = pri
 func Group(group string) Option { return func(j *NewJob) { j.Group = group } }
 
 // Key skips the job if one with this deduplication key waits in the queue.
-// With [Config.Defaults], each task and each topic has its own keys. Otherwise all tasks of a queue share them.
+// Each task and each topic has its own keys, unless it has a [KeyScope].
+// It is plain text. A send is refused if its key or group names an argument in braces, as a template would.
 func Key(key string) Option { return func(j *NewJob) { j.Key = key } }
 
 // Replace debounces: the job replaces a waiting one that has the same [Key] and this option.

@@ -11,22 +11,32 @@ import (
 )
 
 // unmarshal is [json.Unmarshal] for an application's values.
-func (c *Client) unmarshal(encoded []byte, target any) error {
-	if !c.keepsIntegers(encoded) || !json.Valid(encoded) {
+func unmarshal(encoded []byte, target any) error {
+	if !hasLongNumber(encoded) || !json.Valid(encoded) {
 		return json.Unmarshal(encoded, target)
 	}
 	return decodeExactly(json.NewDecoder(bytes.NewReader(encoded)), target)
 }
 
-// keepsIntegers spares most values the cost of decodeExactly: a float64 holds each integer of up to 15 digits.
-func (c *Client) keepsIntegers(encoded []byte) bool {
+// unmarshal is for a value on which the job's spawns can depend.
+func (j *Job) unmarshal(encoded []byte, target any) error {
+	j.flow.noteNumbers(encoded)
+	return unmarshal(encoded, target)
+}
+
+func (f *flow) noteNumbers(encoded []byte) {
+	f.readsOtherwise = f.readsOtherwise || hasLongNumber(encoded)
+}
+
+// hasLongNumber spares most values the cost of decodeExactly: a float64 holds each integer of up to 15 digits.
+func hasLongNumber(encoded []byte) bool {
 	digits := 0
 	for i := 0; i < len(encoded) && digits < 16; i++ {
 		if digits++; encoded[i] < '0' || encoded[i] > '9' {
 			digits = 0
 		}
 	}
-	return digits == 16 && c.hasDefaults()
+	return digits == 16
 }
 
 // decodeExactly rounds no integer that it stores in an interface.

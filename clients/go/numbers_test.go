@@ -29,8 +29,7 @@ type loose struct {
 }
 
 func TestLargeIntegersSurviveInArgumentsOfTypeAny(t *testing.T) {
-	onBoth(t, func(old *site) {
-		s := old.with(ftqueue.Config{Defaults: "0.6"})
+	onBoth(t, func(s *site) {
 		sent := loose{
 			embedded{largeID},
 			[]any{-largeID, int64(1<<53 + 1), int64(1 << 60), uint64(math.MaxUint64), json.Number("123456789012345678901234567890"),
@@ -46,40 +45,37 @@ func TestLargeIntegersSurviveInArgumentsOfTypeAny(t *testing.T) {
 	})
 }
 
-func TestLargeIntegersSurviveInStepsResultsAndFailuresOnlyWithDefaults(t *testing.T) {
+func TestLargeIntegersSurviveInStepsResultsAndFailures(t *testing.T) {
 	type object = map[string]any
-	for defaults, want := range map[string]any{"0.6": largeID, "": float64(largeID)} {
-		inBubble(t, func(old *site, _ *proxy) {
-			s := old.with(ftqueue.Config{Defaults: defaults})
-			got := object{}
-			child := ftqueue.NewResultTask[object, any]("child", ftqueue.Queue(s.queue))
-			child.Handle(s.worker, func(_ context.Context, _ *ftqueue.Job, args object) (any, error) {
-				if args["id"] != nil {
-					return nil, ftqueue.Reject(errors.New("no"))
-				}
-				return largeID, nil
-			})
-			child.OnFailure(s.worker, func(_ context.Context, _ *ftqueue.Job, failure ftqueue.Failure[object]) error {
-				got["failure"] = failure.Args["id"]
-				return nil
-			})
-			parent := ftqueue.NewResultTask[object, any]("parent", ftqueue.Queue(s.queue), keep)
-			parent.Handle(s.worker, func(ctx context.Context, job *ftqueue.Job, _ object) (any, error) {
-				got["step"] = must(ftqueue.Step(ctx, job, "id", func() (any, error) { return largeID, nil }))
-				if err := ftqueue.Spawn(ctx, job, "one", child.Each([]object{{}})); err != nil {
-					return nil, err
-				}
-				results, err := ftqueue.Join[any](ctx, job)
-				if err == nil {
-					got["child"] = results[0]
-				}
-				return largeID, err
-			})
-			id := must(parent.Send(s.ctx, s.client, object{}))
-			must(child.Send(s.ctx, s.client, object{"id": largeID}))
-			s.drain()
-			got["result"] = must(parent.Result(s.ctx, s.client, id))
-			s.equal(got, object{"step": want, "child": want, "result": want, "failure": want})
+	inBubble(t, func(s *site, _ *proxy) {
+		got := object{}
+		child := ftqueue.NewResultTask[object, any]("child", ftqueue.Queue(s.queue))
+		child.Handle(s.worker, func(_ context.Context, _ *ftqueue.Job, args object) (any, error) {
+			if args["id"] != nil {
+				return nil, ftqueue.Reject(errors.New("no"))
+			}
+			return largeID, nil
 		})
-	}
+		child.OnFailure(s.worker, func(_ context.Context, _ *ftqueue.Job, failure ftqueue.Failure[object]) error {
+			got["failure"] = failure.Args["id"]
+			return nil
+		})
+		parent := ftqueue.NewResultTask[object, any]("parent", ftqueue.Queue(s.queue), keep)
+		parent.Handle(s.worker, func(ctx context.Context, job *ftqueue.Job, _ object) (any, error) {
+			got["step"] = must(ftqueue.Step(ctx, job, "id", func() (any, error) { return largeID, nil }))
+			if err := ftqueue.Spawn(ctx, job, "one", child.Each([]object{{}})); err != nil {
+				return nil, err
+			}
+			results, err := ftqueue.Join[any](ctx, job)
+			if err == nil {
+				got["child"] = results[0]
+			}
+			return largeID, err
+		})
+		id := must(parent.Send(s.ctx, s.client, object{}))
+		must(child.Send(s.ctx, s.client, object{"id": largeID}))
+		s.drain()
+		got["result"] = must(parent.Result(s.ctx, s.client, id))
+		s.equal(got, object{"step": largeID, "child": largeID, "result": largeID, "failure": largeID})
+	})
 }

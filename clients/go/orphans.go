@@ -43,7 +43,7 @@ func shapeOf(s api.Schedule) [5]string {
 
 // warnOfOrphans returns the error only if another try can help.
 func (w *Worker) warnOfOrphans(queue string, err error) error {
-	if err != nil && unless(err, ErrDenied, ErrFull, ErrUnsupported, ErrInvalidRequest) == nil {
+	if err != nil && unless(err, ErrDenied, ErrFull, ErrInvalidRequest) == nil {
 		w.config.Logger.Warn("old jobs of a deleted schedule can stay, and hold up their group", "queue", queue, "error", err)
 		return nil
 	}
@@ -130,7 +130,7 @@ func (r *release) makeUp(ctx context.Context, n note, job api.Item) (bool, error
 	// As at a firing, the key that an earlier one has kept must not skip it.
 	if item.Key != "" {
 		_, err := r.api.FreeKey(ctx, api.FreeKeyRequest{Queue: n.Queue, Key: item.Key, KeyScope: item.KeyScope})
-		if unless(err, ErrDenied, ErrUnsupported) != nil {
+		if unless(err, ErrDenied) != nil {
 			return false, err
 		}
 	}

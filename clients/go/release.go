@@ -74,10 +74,10 @@ func newRelease(w *Worker, m *missing) *release {
 // begin is the first round. If the cluster takes no notes, it only stores the declarations.
 func (r *release) begin() error {
 	err := r.round()
-	if err == nil || (unless(err, ErrDenied, ErrUnsupported, ErrFull) != nil && reason(err) != "CLOCKS_DIFFER") {
+	if err == nil || (unless(err, ErrDenied, ErrFull) != nil && reason(err) != "CLOCKS_DIFFER") {
 		return err
 	}
-	r.isAlone, r.failure = unless(err, ErrDenied, ErrUnsupported) == nil, reason(err)
+	r.isAlone, r.failure = unless(err, ErrDenied) == nil, reason(err)
 	all, level := r.allDeclarations(), slog.LevelWarn
 	if err := r.missing.declare(r.accepting, all); err != nil {
 		return err

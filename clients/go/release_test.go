@@ -18,7 +18,7 @@ func (s *site) schedules() []api.Schedule {
 
 // release has a schedule and a topic with this name, and these settings.
 func (s *site) release(name string, policy api.Policy) *site {
-	r := s.switched()
+	r := s.deploy()
 	r.worker.Schedule(name, "CRON_TZ=Europe/Berlin @yearly", r.task("square", square, ftqueue.Topics(s.queue+"."+name)).With(number{}))
 	r.worker.SetQueue(api.SetQueueRequest{Queue: s.queue, Policy: &policy})
 	return r
@@ -100,7 +100,7 @@ func TestAWiderPatternReplacesATopicWhileOldWorkersRun(t *testing.T) {
 
 func TestDriftShowsASubscriptionThatAMovedSubscriberHasLeftBehind(t *testing.T) {
 	inBubble(t, func(s *site, _ *proxy) {
-		stop, moved := s.release("one", limited).start(), s.switched()
+		stop, moved := s.release("one", limited).start(), s.deploy()
 		moved.task("square", square, ftqueue.Queue("elsewhere"), ftqueue.Topics(s.queue+".one"))
 		count := func() int { return strings.Count(fmt.Sprint(must(moved.worker.Drift(s.ctx))), "ftqueue unsubscribe") }
 		s.equal(count(), 0)
@@ -120,12 +120,6 @@ func TestDriftAndDeclareSayThatAnotherAppWouldTakeEvents(t *testing.T) {
 	for _, text := range []string{r.log.String(), fmt.Sprint(must(r.worker.Drift(s.ctx)))} {
 		s.equal(strings.Count(text, "a queue of its own"), 1)
 	}
-}
-
-func TestTheFailureHandlerOfASubscriberWarnsThatEventsDoNotFireIt(t *testing.T) {
-	s, _ := onFake(t)
-	s.task("square", square, ftqueue.Topics("paid")).OnFailure(s.worker, func(context.Context, *ftqueue.Job, ftqueue.Failure[number]) error { return nil })
-	s.equal(strings.Count(s.log.String(), "does not run for events"), 1)
 }
 
 func TestAnOlderReleaseTakesOverFromAKilledWorker(t *testing.T) {
@@ -153,7 +147,7 @@ func TestAReleaseUndoesAQueueThatItDroppedButNotThatOfAStranger(t *testing.T) {
 	s, _ := onFake(t)
 	s.release("one", limited).drain()
 	elsewhere := func() *site {
-		r := s.switched()
+		r := s.deploy()
 		r.task("square", square, ftqueue.Queue("elsewhere"))
 		return r
 	}
@@ -274,15 +268,16 @@ the task "other" has 20 attempts, but the code declares 25`)
 }
 
 func TestARenamedCronTaskFiresAlthoughAnOldJobHoldsItsKey(t *testing.T) {
-	onBoth(t, func(old *site) {
-		before := old.task("before", square, seven)
+	onBoth(t, func(s *site) {
+		old, shared := s.deploy(), ftqueue.KeyScope("cron")
+		before := old.task("before", square, seven, shared)
 		old.worker.Schedule("before", "@yearly", before.With(number{}))
 		old.drain()
 		id := old.send(before, 0)
 		// It sends what the schedule would.
 		fires := func() bool {
-			s := old.with(ftqueue.Config{App: old.queue})
-			s.worker.Schedule("after", "@yearly", s.task("after", square, seven).With(number{}))
+			s := old.deploy()
+			s.worker.Schedule("after", "@yearly", s.task("after", square, seven, shared).With(number{}))
 			s.is(s.worker.Declare(s.ctx), nil)
 			return must(s.client.API.Push(s.ctx, api.PushRequest{Queue: s.queue, Items: []api.NewItem{*s.schedules()[0].Item}})).IDs[0] > 0
 		}
@@ -295,7 +290,7 @@ func TestARenamedCronTaskFiresAlthoughAnOldJobHoldsItsKey(t *testing.T) {
 func TestTheJobsOfARenamedCronTaskDoNotHoldUpItsGroup(t *testing.T) {
 	inBubble(t, func(s *site, _ *proxy) {
 		deploy := func(name string) (task, func()) {
-			r := s.switched()
+			r := s.deploy()
 			cron := r.task(name, square, ftqueue.Group("g"))
 			r.worker.Schedule(name, "@yearly", cron.With(number{}))
 			return cron, r.start()
@@ -323,7 +318,7 @@ func TestTheJobsOfARenamedCronTaskDoNotHoldUpItsGroup(t *testing.T) {
 
 func TestADeployStepLeavesTheJobsOfADeletedScheduleToTheWorkers(t *testing.T) {
 	inBubble(t, func(s *site, _ *proxy) {
-		before, after := s.switched(), s.switched()
+		before, after := s.deploy(), s.deploy()
 		sweep := before.task("sweep", square, ftqueue.Group("g"))
 		before.worker.Schedule("sweep", "@yearly", sweep.With(number{}))
 		after.worker.Schedule("cleanup", "@yearly", after.task("cleanup", square, ftqueue.Group("g")).With(number{}))
@@ -340,7 +335,7 @@ func TestARollbackMakesUpTheFiringThatARenamedTaskHasMissed(t *testing.T) {
 	check := func(s *site, hasRun bool) {
 		var runs []time.Time
 		deploy := func(name string) {
-			r := s.switched()
+			r := s.deploy()
 			cron := r.task(name, func(_ context.Context, job *ftqueue.Job, _ int) (int, error) {
 				if name == "sweep" {
 					runs = append(runs, job.DueTime)
@@ -364,7 +359,7 @@ func TestARollbackMakesUpTheFiringThatARenamedTaskHasMissed(t *testing.T) {
 		for s.settings().Ready == 0 {
 			time.Sleep(50 * time.Millisecond)
 		}
-		want := []time.Time{setCron("@yearly").LastTime}
+		want := []time.Time{setCron("@yearly").LastTime.UTC()}
 		if hasRun {
 			want = nil
 			deploy("cleanup")

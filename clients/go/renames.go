@@ -26,7 +26,7 @@ type taskNote struct {
 
 // notedQueues is empty without a name, because only that tells the app's earlier tasks from those of another app.
 func (w *Worker) notedQueues() []string {
-	if !w.client.hasDefaults() || w.client.config.App == "" {
+	if w.client.config.App == "" {
 		return nil
 	}
 	queues := w.served()
@@ -42,7 +42,7 @@ func (w *Worker) notedQueues() []string {
 func (w *Worker) noteRenames(ctx context.Context, accept bool) {
 	for queue, declared := range w.settings {
 		keepsKeys := func(setting string) bool { return declared[setting] != "" && declared[setting] != "0" }
-		if w.client.hasDefaults() && w.client.config.App == "" && (keepsKeys("keep_keys") || keepsKeys("key_window")) {
+		if w.client.config.App == "" && (keepsKeys("keep_keys") || keepsKeys("key_window")) {
 			w.config.Logger.Warn("the queue keeps keys, and a renamed task would lose them unnoticed: set Config.App", "queue", queue)
 		}
 	}

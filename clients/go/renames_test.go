@@ -41,12 +41,12 @@ func TestWorkersWarnOfARenameWhileItsKeysAreKept(t *testing.T) {
 	for _, policy := range []api.Policy{{KeepKeys: new(30 * day)}, {KeyWindow: new(30 * day)}} {
 		inBubble(t, func(s *site, _ *proxy) {
 			s.set(api.SetQueueRequest{Policy: &policy})
-			s.switched().having("bill", "mail").warnsOf()
-			s.switched().having("invoice", "mail").warnsOf("bill")
+			s.deploy().having("bill", "mail").warnsOf()
+			s.deploy().having("invoice", "mail").warnsOf("bill")
 			time.Sleep(29 * day)
-			s.switched().having("invoice", "mail").warnsOf("bill")
+			s.deploy().having("invoice", "mail").warnsOf("bill")
 			time.Sleep(day)
-			s.switched().having("invoice", "mail").warnsOf()
+			s.deploy().having("invoice", "mail").warnsOf()
 		})
 	}
 }
@@ -54,14 +54,14 @@ func TestWorkersWarnOfARenameWhileItsKeysAreKept(t *testing.T) {
 func TestTheRollbackOfARenameWarnsWhileKeysAreKept(t *testing.T) {
 	inBubble(t, func(s *site, _ *proxy) {
 		s.set(api.SetQueueRequest{Policy: &api.Policy{KeepKeys: new(30 * day)}})
-		s.switched().having("bill").warnsOf()
-		s.switched().having("invoice").warnsOf("bill")
-		s.has(fmt.Sprint(must(s.switched().having("bill").worker.Drift(s.ctx))), `keep the name "invoice"`)
-		s.switched().having("bill").warnsOf("invoice")
+		s.deploy().having("bill").warnsOf()
+		s.deploy().having("invoice").warnsOf("bill")
+		s.has(fmt.Sprint(must(s.deploy().having("bill").worker.Drift(s.ctx))), `keep the name "invoice"`)
+		s.deploy().having("bill").warnsOf("invoice")
 		time.Sleep(29 * day)
-		s.switched().having("bill").warnsOf("invoice")
+		s.deploy().having("bill").warnsOf("invoice")
 		time.Sleep(day)
-		s.switched().having("bill").warnsOf()
+		s.deploy().having("bill").warnsOf()
 	})
 }
 
@@ -69,7 +69,7 @@ func TestATaskThatLeavesItsKeptKeysGetsAWarning(t *testing.T) {
 	moved := regexp.MustCompile(`queue \\?"(\w+)\\?": the task \S+ has moved`)
 	inBubble(t, func(s *site, _ *proxy) {
 		billing := func(queue string) *site {
-			next := s.switched()
+			next := s.deploy()
 			next.task("bill", square, ftqueue.Queue(queue))
 			if queue != "plain" {
 				next.worker.SetQueue(api.SetQueueRequest{Queue: queue, Policy: &api.Policy{KeepKeys: new(30 * day)}})
@@ -110,7 +110,7 @@ func TestARollbackFreesKeysOnlyInAQueueThatItUses(t *testing.T) {
 	onBoth(t, func(s *site) {
 		deploy := func(declared *api.Policy, want string) {
 			s.Helper()
-			next := s.switched().having("ping")
+			next := s.deploy().having("ping")
 			if declared != nil {
 				next.worker.SetQueue(api.SetQueueRequest{Queue: s.queue + ".bills", Policy: declared})
 			}
@@ -126,22 +126,22 @@ func TestARollbackFreesKeysOnlyInAQueueThatItUses(t *testing.T) {
 
 func TestWithoutKeptKeysOnlyTheFirstWorkerWarnsOfARename(t *testing.T) {
 	onBoth(t, func(s *site) {
-		s.switched().having("bill").warnsOf()
-		s.switched().having("invoice").warnsOf("bill")
-		s.switched().having("invoice").warnsOf()
-		s.switched().having("bill").warnsOf()
+		s.deploy().having("bill").warnsOf()
+		s.deploy().having("invoice").warnsOf("bill")
+		s.deploy().having("invoice").warnsOf()
+		s.deploy().having("bill").warnsOf()
 	})
 }
 
 func TestWhatIsNoRename(t *testing.T) {
 	onBoth(t, func(s *site) {
 		s.set(api.SetQueueRequest{Policy: &api.Policy{KeepKeys: new(day)}})
-		s.switched().having("bill", "mail").warnsOf()
-		s.with(ftqueue.Config{App: "other" + s.queue, Defaults: "0.6"}).having("audit").warnsOf()
-		s.switched().having("bill").warnsOf()
-		s.switched().having("bill", "sms").warnsOf()
+		s.deploy().having("bill", "mail").warnsOf()
+		s.with(ftqueue.Config{App: "other" + s.queue}).having("audit").warnsOf()
+		s.deploy().having("bill").warnsOf()
+		s.deploy().having("bill", "sms").warnsOf()
 		for _, name := range []string{"paid", "onPaid"} {
-			next := s.switched().having("bill", "sms")
+			next := s.deploy().having("bill", "sms")
 			next.task(name, square, ftqueue.Topics(s.queue+".paid"))
 			next.warnsOf()
 		}
@@ -151,15 +151,15 @@ func TestWhatIsNoRename(t *testing.T) {
 func TestARenameIsDriftUntilItIsDeclared(t *testing.T) {
 	onBoth(t, func(s *site) {
 		s.set(api.SetQueueRequest{Policy: &api.Policy{KeepKeys: new(day)}})
-		s.is(s.switched().having("bill").worker.Declare(s.ctx), nil)
-		next := s.switched().having("invoice")
+		s.is(s.deploy().having("bill").worker.Declare(s.ctx), nil)
+		next := s.deploy().having("invoice")
 		for range 2 {
 			s.has(fmt.Sprint(must(next.worker.Drift(s.ctx))), `keep the name "bill"`)
 		}
 		s.is(next.worker.Declare(s.ctx), nil)
 		s.has(next.log.String(), "keep the name")
 		s.equal(len(must(next.worker.Drift(s.ctx))), 0)
-		s.switched().having("invoice").warnsOf()
+		s.deploy().having("invoice").warnsOf()
 	})
 }
 
@@ -167,7 +167,7 @@ func TestTheRulesOfARemovedTaskGoAfterADayUnlessItHasJobs(t *testing.T) {
 	inBubble(t, func(s *site, _ *proxy) {
 		deploy := func(want string, tasks ...string) {
 			s.Helper()
-			s.switched().having(tasks...).warnsOf()
+			s.deploy().having(tasks...).warnsOf()
 			q := s.settings()
 			s.equal(fmt.Sprint(slices.Sorted(slices.Values(q.OnFailure)), slices.Sorted(maps.Keys(q.TaskAttempts))), want+" "+want)
 		}
@@ -187,7 +187,7 @@ func TestTheRulesOfARemovedTaskGoAfterADayUnlessItHasJobs(t *testing.T) {
 func TestAnAppThatKeepsKeysIsToldToHaveAName(t *testing.T) {
 	s, _ := onFake(t)
 	for _, kept := range []time.Duration{0, day} {
-		unnamed := s.with(ftqueue.Config{Defaults: "0.6"}).having("bill")
+		unnamed := s.with(ftqueue.Config{}).having("bill")
 		unnamed.worker.SetQueue(api.SetQueueRequest{Queue: s.queue, Policy: &api.Policy{KeepKeys: &kept}})
 		unnamed.drain()
 		s.equal(strings.Contains(unnamed.log.String(), "would lose them unnoticed: set Config.App"), kept > 0)

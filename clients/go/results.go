@@ -143,7 +143,7 @@ func (t ResultTask[A, R]) wait(ctx context.Context, client *Client, id uint64, k
 			return none, ErrNoResult
 		case item.Queue != f.defaults.Queue:
 			var result struct{ Value R }
-			err := client.unmarshal(item.Body, &result)
+			err := unmarshal(item.Body, &result)
 			return result.Value, err
 		case item.State == api.StateDead:
 			return none, &JobFailedError{*item}
@@ -222,7 +222,7 @@ func (f *finder) byID(id uint64) *api.Item {
 // byKey ignores ids below least, because those jobs had other arguments.
 func (f *finder) byKey(key string, least uint64) (newest *api.Item) {
 	ref := f.spec.byKey(key)
-	scope := f.client.scopeOf(ref)
+	scope := ref.scope()
 	if s := f.client.subscriberOf(f.ctx, ref); s != nil {
 		s.finder = *f
 		scope = s.toRead()

@@ -33,7 +33,7 @@ func (w *Worker) taskRules(isExact bool) map[string]taskRules {
 		if h.maxAttempts > defaultAttempts {
 			attempts = min(h.maxAttempts, mostAttempts)
 		}
-		hasAttempts := w.client.hasDefaults() && (attempts > 0 || isExact) && len(name) <= longestHandled
+		hasAttempts := (attempts > 0 || isExact) && len(name) <= longestHandled
 		if !h.isOnFailure && !hasAttempts {
 			continue
 		}
@@ -127,9 +127,26 @@ func (w *Worker) setTaskRules(ctx context.Context, queue string, rules taskRules
 	if request.Queue = queue; !isNeeded {
 		return nil
 	}
-	response, err := w.client.API.SetQueue(ctx, request)
-	if _, isLacking := rules.lacking(value(response).Queue); err == nil && isLacking {
-		return errors.New("the replica is older than 0.6.0: finish the upgrade")
-	}
+	_, err := w.client.API.SetQueue(ctx, request)
 	return err
+}
+
+// warnOfCaps names the tasks that get fewer attempts than they ask for.
+func (w *Worker) warnOfCaps() {
+	served, queues := w.served(), map[string]*api.GetQueueResponse{}
+	for _, name := range slices.Sorted(maps.Keys(w.handlers)) {
+		h, queue := w.handlers[name], w.handlers[name].defaults.Queue
+		if h.maxAttempts < 2 || !slices.Contains(served, queue) {
+			continue
+		}
+		if _, isRead := queues[queue]; !isRead {
+			queues[queue], _ = call(w.accepting, w, w.client.API.GetQueue, api.GetQueueRequest{Queue: queue})
+		}
+		q := value(queues[queue]).Queue
+		// The cluster finds a task's own limit by the job's header, and events have none.
+		if q.MaxAttempts > 0 && q.MaxAttempts < h.maxAttempts && (!q.DefaultAttempts || len(name) > longestHandled || len(h.topics) > 0) {
+			w.config.Logger.Warn("the queue's max attempts cap those of a task: raise them where they are declared, or with ftqueue set --max-attempts",
+				"task", name, "wanted", h.maxAttempts, "queue", queue, "max_attempts", q.MaxAttempts)
+		}
+	}
 }

@@ -30,9 +30,8 @@ type saver struct {
 	version uint64
 	// It may have been executed, so it is repeated before any other.
 	pending *api.SaveRequest
-	// The size of the stored checkpoint, and whether the latest call has begun a wait for a signal.
-	size  int
-	waits bool
+	// The size of the stored checkpoint.
+	size int
 
 	mu       sync.Mutex
 	children api.Children
@@ -110,7 +109,7 @@ func (j *Job) flush(ctx context.Context) error {
 		if s.pending.Checkpoint != nil {
 			s.size = len(*s.pending.Checkpoint)
 		}
-		s.version, s.pending, s.waits = s.pending.Version, nil, response.Waits
+		s.version, s.pending = s.pending.Version, nil
 		s.setCounts(response.Children)
 	}
 	return err
@@ -156,7 +155,7 @@ func (j *Job) save(ctx context.Context, request api.SaveRequest, halve func(*api
 			size := cmp.Or(len(value(request.Checkpoint)), s.size)
 			delay, _ := j.nextOffer()
 			return Snooze(min(delay, spaceSnooze), fmt.Sprintf("%s%d bytes: %v", noSpace, size, err))
-		case (j.worker.isOutage(err) || reason(err) == "OVERLOADED") && reason(err) != "UPGRADE_UNDER_WAY" && j.worker.pause(ctx, err):
+		case (j.worker.isOutage(err) || reason(err) == "OVERLOADED") && j.worker.pause(ctx, err):
 		default:
 			return j.failed("save", err)
 		}
@@ -221,13 +220,7 @@ func (j *Job) beginWait(ctx context.Context, wait waiting) error {
 	if wait.signal == nil {
 		return j.save(ctx, api.SaveRequest{Wait: &wait.children}, nil)
 	}
-	err := j.save(ctx, api.SaveRequest{WaitFor: wait.signal}, nil)
-	j.saver.sending.Lock()
-	defer j.saver.sending.Unlock()
-	if reason(err) == "UPGRADE_UNDER_WAY" || (err == nil && !j.saver.waits) {
-		return j.leave(errors.New("a wait for a signal or a time needs FTQueue 0.6.0 on all replicas: finish the upgrade"), false)
-	}
-	return err
+	return j.save(ctx, api.SaveRequest{WaitFor: wait.signal}, nil)
 }
 
 // failed is the error of a flow's call that the cluster refused.

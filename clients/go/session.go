@@ -58,9 +58,6 @@ func (s *session) Call(ctx context.Context, call api.Call, response any) error {
 	if call.Name != nil && *call.Name == nil && (push == nil || push.OneTimeName == "") {
 		execute = s.tryNamed
 	}
-	if _, ok := call.Request.(*api.AddTracebacksRequest); ok {
-		execute = s.tryGently
-	}
 	if err := execute(limited, call, response); err != nil {
 		if err.cause = ctx.Err(); err.cause == context.Canceled {
 			err.Message = "context canceled: " + err.Message
@@ -151,17 +148,6 @@ func (s *session) tryAll(ctx context.Context, call api.Call, response any) *Erro
 		return &withCure
 	}
 	return result
-}
-
-// tryGently is for a call that is best effort. An older cluster refuses each, and that must not end the link of all other calls.
-func (s *session) tryGently(ctx context.Context, call api.Call, response any) *Error {
-	l, err := s.acquire(ctx)
-	if err != nil {
-		return err
-	}
-	defer l.users.Done()
-	deadline, _ := ctx.Deadline()
-	return l.try(ctx, call, response, time.Until(deadline))
 }
 
 func (s *session) tryOne(ctx context.Context, l *link, call api.Call, response any) *Error {

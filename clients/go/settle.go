@@ -61,15 +61,7 @@ func (w *Worker) awaitLastReceive() {
 }
 
 func (w *Worker) release(request api.ReleaseRequest) {
-	err := w.persist(w.reporting, func() error {
-		_, err := w.client.API.Release(w.reporting, request)
-		if reason(err) == "UPGRADE_UNDER_WAY" && value(request.Delay) > 12*time.Hour {
-			w.config.Logger.Warn("a job waits for only 12 h: a longer delay needs 0.5.0 on all replicas")
-			request.Delay = new(12 * time.Hour)
-		}
-		return err
-	})
-	if err != nil {
+	if _, err := call(w.reporting, w, w.client.API.Release, request); err != nil {
 		w.config.Logger.Error("cannot release jobs: they return when their leases end", "leases", request.Leases, "error", err)
 	}
 }
@@ -95,11 +87,7 @@ func (w *Worker) succeed(job *Job) error {
 			return err
 		}
 		// After a call that was executed the lease is gone, so another one cannot push again.
-		response, err := w.client.API.Commit(w.reporting, request)
-		if err == nil && job.skipsOwnKey(response.IDs) && !w.hasToldOfKey.Swap(true) {
-			job.log(slog.LevelWarn, "its follow-up with its own key was skipped. With KeepKeys or KeyWindow a job cannot send itself again: "+
-				"snooze it, or give the follow-up another key")
-		}
+		_, err := w.client.API.Commit(w.reporting, request)
 		return err
 	}
 	err := w.persist(w.reporting, commit)
@@ -123,23 +111,6 @@ func (w *Worker) succeed(job *Job) error {
 		return refused(fmt.Errorf("its result or follow-ups were refused: %w", err))
 	}
 	return nil
-}
-
-// skipsOwnKey takes the ids that the job's follow-ups have got.
-// skipsOwnKey is false for a debounced follow-up, which gives way to a later send.
-func (j *Job) skipsOwnKey(ids []uint64) bool {
-	for _, batch := range j.followUps.batches {
-		for _, item := range batch.Items {
-			if batch.Topic != "" || len(ids) == 0 {
-				break
-			}
-			if ids[0] == 0 && batch.Queue == j.Queue && item.Key == j.Key && !item.Replace {
-				return true
-			}
-			ids = ids[1:]
-		}
-	}
-	return false
 }
 
 var errShared = errors.New("a shared call was refused")

@@ -25,7 +25,7 @@ var ErrNoSignal = errors.New("the wait for a signal has timed out")
 // NoTimeout lets [Signal.Wait] wait for ever.
 const NoTimeout = forever
 
-// A Signal is what a sender and a waiting job share: a name, and the type T of the value. It needs FTQueue 0.6.0.
+// A Signal is what a sender and a waiting job share: a name, and the type T of the value.
 type Signal[T any] struct{ name string }
 
 // NewSignal defines a signal. Its name can have 1 to 100 bytes.
@@ -45,7 +45,7 @@ func (s Signal[T]) Send(ctx context.Context, client *Client, job JobRef, value T
 		given.once = fmt.Sprintf("%x", sha256.Sum256([]byte(given.once)))
 	}
 	request := api.SendSignalRequest{Queue: job.Queue, Name: s.name, OneTimeName: cmp.Or(given.once, rand.Text())}
-	if request.Body, err = client.marshal(value); err != nil {
+	if request.Body, err = marshalValue(value); err != nil {
 		return false, invalid("cannot encode the signal %q: %v", s.name, err)
 	}
 	if request.ID, request.Key, err = job.target(); err != nil {
@@ -66,7 +66,7 @@ func (s Signal[T]) Send(ctx context.Context, client *Client, job JobRef, value T
 		response, err = client.API.SendSignal(ctx, request)
 		return err
 	})
-	return err == nil && response.EndedWait, explainOld(err, "a signal")
+	return err == nil && response.EndedWait, err
 }
 
 // Wait returns the value of the job's next signal with this name, also of one that came earlier. See [Job.SignalSender].
@@ -114,7 +114,7 @@ func fitsInto[T any](encoded []byte) error {
 // SignalSender returns the name of the caller that sent the signal of the latest [Signal.Wait]. It is empty without a callers file.
 func (j *Job) SignalSender() string { return j.flow.sender }
 
-// Sleep returns [ErrWaiting] until the time has passed: up to 366 days. The job takes no slot meanwhile. It needs FTQueue 0.6.0.
+// Sleep returns [ErrWaiting] until the time has passed: up to 366 days. The job takes no slot meanwhile.
 func Sleep(ctx context.Context, job *Job, duration time.Duration) error {
 	return job.logged(ctx, "sleep", "", func(e *entry) error { return job.await(ctx, e, duration, nil) })
 }

@@ -131,28 +131,6 @@ func TestSignalThatComesAfterTheTimeoutIsForTheNextWait(t *testing.T) {
 	s.equal(must(order.Result(s.ctx, s.client, id)), 7)
 }
 
-func TestSignalsAndHandlersWaitForTheEndOfAnUpgrade(t *testing.T) {
-	s, fake := onFake(t)
-	fake.intercept(func(request any) error {
-		switch r := request.(type) {
-		case *api.SaveRequest:
-			r.WaitFor = nil
-		case *api.SetQueueRequest:
-			r.OnFailure = nil
-		case *api.ChangeFlowRequest:
-			return &ftqueue.Error{Code: "unimplemented"}
-		}
-		return nil
-	})
-	nap := s.task("nap", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) { return 0, ftqueue.Sleep(ctx, job, 0) })
-	nap.OnFailure(s.worker, func(context.Context, *ftqueue.Job, ftqueue.Failure[number]) error { return nil })
-	id := s.send(nap, 0)
-	s.drain()
-	s.isOffered(id, "finish the upgrade")
-	s.has(s.log.String(), "cannot declare failure handlers")
-	s.has(failure(s.client.CancelFlow(s.ctx, nap.ByID(id))).Error(), "needs FTQueue 0.6.0")
-}
-
 func TestRetryAfterATimeoutWaitsAgainAndASignalWithoutAValueIsNoAnswer(t *testing.T) {
 	onBoth(t, func(s *site) {
 		timeout := time.Duration(0)

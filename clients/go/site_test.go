@@ -112,6 +112,9 @@ func (s *site) with(config ftqueue.Config) *site {
 	return other
 }
 
+// deploy returns another program of the site's app.
+func (s *site) deploy() *site { return s.with(ftqueue.Config{App: s.queue}) }
+
 // inBubble runs a test on a fake, in a time that passes at once.
 func inBubble(t *testing.T, test func(*site, *proxy)) {
 	synctest.Test(t, func(t *testing.T) {

@@ -19,11 +19,11 @@ type subscriber struct {
 
 // subscriberOf is nil if one scope is enough.
 func (c *Client) subscriberOf(ctx context.Context, job JobRef) *subscriber {
-	if c.scopeOf(job) == "" || len(job.Topics) == 0 {
+	if job.scope() == "" || len(job.Topics) == 0 {
 		return nil
 	}
 	f := finder{ctx: ctx, client: c, spec: spec{defaults: NewJob{Queue: job.Queue}, topics: job.Topics}}
-	return &subscriber{f, shortened(job.Key), c.scopeOf(job)}
+	return &subscriber{f, shortened(job.Key), job.scope()}
 }
 
 func (s *subscriber) sees(job api.Item) bool {

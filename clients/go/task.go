@@ -40,8 +40,7 @@ func TimeLimit(limit time.Duration) TaskOption {
 	return taskOption(func(s *spec) { s.timeLimit = limit })
 }
 
-// MaxAttempts makes a job dead after this many attempts. A limit that somebody has set on the queue applies too.
-// Without [Config.Defaults], so does the queue's default of 20.
+// MaxAttempts makes a job dead after this many attempts. A limit that somebody has set on the queue applies too, but its default of 20 does not.
 func MaxAttempts(attempts uint32) TaskOption {
 	return taskOption(func(s *spec) { s.maxAttempts = attempts })
 }
@@ -118,6 +117,7 @@ func (t Task[A]) SendMany(ctx context.Context, client *Client, args []A, options
 
 // Handle gives the worker the task's function. Call it before the worker runs.
 // It panics if the worker has this task already, or another one for the same topic and queue.
+// It also panics for a task with [Topics] and a [Key], a [Group] or [Replace]: only the publisher can give those to an event.
 func (t Task[A]) Handle(worker *Worker, function func(context.Context, *Job, A) error) {
 	t.handle(worker, function, func(ctx context.Context, job *Job, args A) (any, error) { return nil, function(ctx, job, args) })
 }
@@ -175,7 +175,7 @@ func (w *Worker) register(h *handler) {
 		}
 	}
 	if len(h.topics) > 0 && (h.defaults.Key != "" || h.defaults.Group != "" || h.defaults.Replace) {
-		w.config.Logger.Warn("a task's Key, Group and Replace do not hold for events: give them to Publish", "task", h.defaults.Task)
+		panic(fmt.Sprintf("ftqueue: the Key, Group and Replace of the task %q would not hold for its events: give them to Publish, or to each Send", h.defaults.Task))
 	}
 	w.handlers[h.defaults.Task] = h
 }
@@ -194,19 +194,20 @@ func (j *Job) decode(body []byte, args any) error {
 	if body[0] != '{' || !json.Valid(body) {
 		return Reject(errors.New("its body is not a JSON object"))
 	}
-	if err := j.Client().decodeArgs(body, j.Topic != "", args); err != nil {
+	j.flow.noteNumbers(body)
+	if err := decodeArgs(body, j.Topic != "", args); err != nil {
 		return j.unfit(fmt.Errorf("its arguments do not fit: %w", err))
 	}
 	return nil
 }
 
-func (c *Client) decodeArgs(body []byte, isEvent bool, args any) error {
+func decodeArgs(body []byte, isEvent bool, args any) error {
 	decoder := json.NewDecoder(bytes.NewReader(body))
 	// An argument must not vanish. But a publisher cannot know which fields its subscribers read.
 	if !isEvent {
 		decoder.DisallowUnknownFields()
 	}
-	if c.keepsIntegers(body) {
+	if hasLongNumber(body) {
 		return decodeExactly(decoder, args)
 	}
 	return decoder.Decode(args)

@@ -12,26 +12,26 @@ import (
 
 var errNotUTF8 = errors.New("it has a string that is not valid UTF-8: use []byte for binary data, or strings.ToValidUTF8 for text")
 
-// marshal encodes an application's value.
-func (c *Client) marshal(value any) ([]byte, error) {
-	value = c.addressable(value)
+// marshalValue encodes an application's value.
+func marshalValue(value any) ([]byte, error) {
+	value = addressable(value)
 	encoded, err := marshal(value)
-	if err == nil && c.refusesText(value, encoded) {
+	if err == nil && losesText(value, encoded) {
 		return nil, errNotUTF8
 	}
 	return encoded, err
 }
 
 // addressable returns a pointer to a copy. Otherwise encoding/json skips a MarshalJSON with a pointer receiver, and a big.Int becomes {}.
-func (c *Client) addressable(value any) any {
+func addressable(value any) any {
 	v := reflect.ValueOf(value)
-	if !c.hasDefaults() || (v.Kind() != reflect.Struct && v.Kind() != reflect.Array) {
+	if v.Kind() != reflect.Struct && v.Kind() != reflect.Array {
 		return value
 	}
 	if batch, ok := value.(newBatch); ok {
-		batch.args, batch.children = c.addressable(batch.args), slices.Clone(batch.children)
+		batch.args, batch.children = addressable(batch.args), slices.Clone(batch.children)
 		for i, child := range batch.children {
-			batch.children[i].Args = c.addressable(child.Args)
+			batch.children[i].Args = addressable(child.Args)
 		}
 		return batch
 	}
@@ -40,10 +40,10 @@ func (c *Client) addressable(value any) any {
 	return pointer.Interface()
 }
 
-// refusesText reports whether bytes of a value would arrive as U+FFFD. A value can also have that character on purpose.
-func (c *Client) refusesText(value any, encoded []byte) bool {
+// losesText reports whether bytes of a value would arrive as U+FFFD. A value can also have that character on purpose.
+func losesText(value any, encoded []byte) bool {
 	isSuspect := bytes.Contains(encoded, []byte(`\ufffd`)) || bytes.Contains(encoded, []byte("\ufffd"))
-	return c.hasDefaults() && (!utf8.Valid(encoded) || (isSuspect && hasInvalidText(value)))
+	return !utf8.Valid(encoded) || (isSuspect && hasInvalidText(value))
 }
 
 func hasInvalidText(value any) bool {

@@ -25,9 +25,8 @@ type letter struct {
 	private string
 }
 
-func TestInvalidUTF8IsRefusedOnlyWithDefaults(t *testing.T) {
-	old, _ := onFake(t)
-	s := old.with(ftqueue.Config{Defaults: "0.6"})
+func TestInvalidUTF8IsRefused(t *testing.T) {
+	s, _ := onFake(t)
 	task := ftqueue.NewTask[letter]("letter", ftqueue.Queue(s.queue))
 	holding := func(value any) ftqueue.NewJob { return task.With(letter{embedded: embedded{value}}) }
 	for _, job := range []ftqueue.NewJob{
@@ -40,7 +39,6 @@ func TestInvalidUTF8IsRefusedOnlyWithDefaults(t *testing.T) {
 		task.After(task.Each([]letter{{}}), letter{Text: cutText}),
 	} {
 		s.has(fmt.Sprint(failure(s.client.Send(s.ctx, job))), "not valid UTF-8: use []byte")
-		s.is(failure(old.client.Send(s.ctx, job)), nil)
 	}
 	s.has(fmt.Sprint(s.client.Schedule(s.ctx, "daily", "@daily", holding(cutText))), "[]byte")
 	s.has(fmt.Sprint(failure(ftqueue.NewSignal[string]("go").Send(s.ctx, s.client, task.ByKey("k"), cutText))), "[]byte")
@@ -53,8 +51,7 @@ func TestInvalidUTF8IsRefusedOnlyWithDefaults(t *testing.T) {
 }
 
 func TestInvalidUTF8InAResultOrAStepMakesItsJobDead(t *testing.T) {
-	old, _ := onFake(t)
-	s := old.with(ftqueue.Config{Defaults: "0.6"})
+	s, _ := onFake(t)
 	task := ftqueue.NewResultTask[number, string]("cut", ftqueue.Queue(s.queue), keep)
 	task.Handle(s.worker, func(ctx context.Context, job *ftqueue.Job, args number) (string, error) {
 		if args.N == 0 {
@@ -73,8 +70,8 @@ type payment struct {
 }
 
 func TestAMarshalerWithAPointerReceiverIsUsed(t *testing.T) {
-	old, _ := onFake(t)
-	s := old.switched()
+	s, _ := onFake(t)
+	s = s.deploy()
 	sum, task := payment{Wei: *big.NewInt(7)}, ftqueue.NewResultTask[payment, payment]("pay", ftqueue.Queue(s.queue), keep)
 	task.Handle(s.worker, func(ctx context.Context, job *ftqueue.Job, args payment) (payment, error) {
 		return ftqueue.Step(ctx, job, "add", func() (total payment, _ error) {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/http"
 	"regexp"
 	"strings"
 	"sync"
@@ -83,7 +82,7 @@ func TestATracebackHasTheCausesOrTheStackAndIsEqualForEqualFailures(t *testing.T
 
 func TestATracebackGoesAsItsDigestForSomeMinutesAfterTheClusterGotIt(t *testing.T) {
 	inBubble(t, func(s *site, fake *proxy) {
-		refusals := []error{&ftqueue.Error{Code: "unimplemented"}, nil, nil, nil}
+		refusals := []error{&ftqueue.Error{Code: "unavailable"}, nil, nil, nil}
 		calls := watchTracebacks(fake, func() (err error) { err, refusals = refusals[0], refusals[1:]; return err })
 		squares := s.task("square", square)
 		for _, pause := range []time.Duration{0, 0, 10 * time.Minute, 0} {
@@ -119,21 +118,4 @@ func TestAStormOfTracebacksIsBoundedAndDelaysNoJob(t *testing.T) {
 		}
 		s.equal(count, 17)
 	})
-}
-
-func TestAnOlderReplicaThatRefusesTracebacksKeepsItsConnection(t *testing.T) {
-	var mu sync.Mutex
-	var tries, connections int
-	count := func(of *int, next http.HandlerFunc) http.HandlerFunc {
-		return func(w http.ResponseWriter, r *http.Request) { mu.Lock(); defer mu.Unlock(); *of++; next(w, r) }
-	}
-	s := newSite(t, connect(t, mock(t, map[string]http.HandlerFunc{
-		"health": count(&connections, func(http.ResponseWriter, *http.Request) {}), "AddTracebacks": count(&tries, refuse("unimplemented", "METHOD_UNKNOWN")),
-	})))
-	for range 2 {
-		s.is(failure(s.client.API.AddTracebacks(s.ctx, api.AddTracebacksRequest{})), ftqueue.ErrUnsupported)
-	}
-	mu.Lock()
-	defer mu.Unlock()
-	s.equal([]int{tries, connections}, []int{2, 1})
 }

@@ -71,7 +71,6 @@ type Worker struct {
 	crowded time.Time
 	// For the probe.
 	hasStarted, isCutOff, isShutOut atomic.Bool
-	hasToldOfKey                    atomic.Bool
 	// At a stop, these end in this order.
 	accepting, receiving, working, reporting context.Context
 
@@ -204,7 +203,6 @@ func (w *Worker) run(ctx context.Context, untilEmpty bool) error {
 			w.tellShared(accepting)
 		}
 		w.warnOfCaps()
-		helpers.Go(w.warnOfOlderCluster)
 		w.config.Logger.Info("worker started", "name", w.config.Name, "queues", slices.Clone(queues), "concurrency", w.config.Concurrency)
 		err = w.receiveAll(queues, untilEmpty)
 	}

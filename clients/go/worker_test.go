@@ -94,6 +94,7 @@ func TestAJobOfAnotherReleaseCostsNoAttempt(t *testing.T) {
 
 func TestOnlyASuccessSendsFollowUpsAndEventsReachElevenQueues(t *testing.T) {
 	onBoth(t, func(s *site) {
+		s = s.deploy()
 		var sum atomic.Int64
 		for i := range 11 {
 			name := s.queue + strconv.Itoa(i)
@@ -215,23 +216,19 @@ func TestMiddlewareLearnsWhetherAStoppedAttemptCounts(t *testing.T) {
 }
 
 func TestAFunctionThatReturnsNilAtAnAbortHasNotDoneItsWork(t *testing.T) {
-	for defaults, state := range map[string]string{"0.6": "ready", "": "gone"} {
-		t.Run(state, func(t *testing.T) {
-			s := newSite(t, ftqueuetest.NewWith(t, ftqueue.Config{Defaults: defaults}).Client)
-			task := s.task("cut short", func(ctx context.Context, _ *ftqueue.Job, _ int) (int, error) {
-				s.worker.Abort()
-				<-ctx.Done()
-				return 0, nil
-			})
-			id := s.send(task, 0)
-			s.drain()
-			s.equal(must(task.Status(s.ctx, s.client, id)).State, state)
-		})
-	}
+	s, _ := onFake(t)
+	task := s.task("cut short", func(ctx context.Context, _ *ftqueue.Job, _ int) (int, error) {
+		s.worker.Abort()
+		<-ctx.Done()
+		return 0, nil
+	})
+	id := s.send(task, 0)
+	s.drain()
+	s.equal(must(task.Status(s.ctx, s.client, id)).State, "ready")
 }
 
 func TestAJobThatHasNotBegunCostsNoRate(t *testing.T) {
-	s := newSite(t, ftqueuetest.NewWith(t, ftqueue.Config{Defaults: "0.6"}).Client)
+	s := newSite(t, ftqueuetest.New(t).Client)
 	must(s.client.API.SetQueue(s.ctx, api.SetQueueRequest{Queue: s.queue, Policy: &api.Policy{MaxPerHour: new(uint32(1))}}))
 	s.send(ftqueue.NewResultTask[number, int]("unknown", ftqueue.Queue(s.queue)), 0)
 	known := s.task("square", square)

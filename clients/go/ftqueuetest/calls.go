@@ -66,7 +66,7 @@ func (f *Fake) Call(ctx context.Context, call api.Call, response any) error {
 	return wire.Unmarshal(bytes.Clone(first.response), response)
 }
 
-// withoutScopes encodes what a repeat must have too. Code with scopes can repeat a send of code without them.
+// withoutScopes encodes what a repeat must have too. A cluster ignores the scopes there.
 func withoutScopes(request any, items *[]api.NewItem) []byte {
 	original := *items
 	defer func() { *items = original }()
@@ -181,6 +181,8 @@ func (f *Fake) execute(path string, request any) (any, error) {
 		return &api.UnsubscribeResponse{Removed: existed}, nil
 	case *api.ListSubscriptionsRequest:
 		return f.listSubscriptions(r), nil
+	case *api.CheckReleaseRequest:
+		return new(api.CheckReleaseResponse), nil
 	case *api.AddTracebacksRequest:
 		// The fake has no job history.
 		return &api.AddTracebacksResponse{Sequence: 1}, f.mustExist(r.Queue)

@@ -170,13 +170,13 @@ func checkSubscription(s api.Subscription) error {
 func checkSchedule(s api.Schedule) error {
 	times, zone := cron.Plain(s.Cron)
 	item, mistake := value(s.Item), cronMistake(times)
-	agrees := zone == "" || (zoneOf(zone) != nil && (s.TimeZone == "" || strings.EqualFold(s.TimeZone, zone)))
+	agrees := zone == "" || (cron.Zone(zone) != nil && (s.TimeZone == "" || strings.EqualFold(s.TimeZone, zone)))
 	return cmp.Or(
 		checkName("schedule.queue", s.Queue),
 		checkName("schedule.name", s.Name),
 		demand(mistake == "", "schedule.cron", mistake),
 		demand(agrees, "schedule.cron", "has an unknown time zone, or another than time_zone"),
-		demand(zoneOf(s.TimeZone) != nil, "schedule.time_zone", "is not a known time zone"),
+		demand(cron.Zone(s.TimeZone) != nil, "schedule.time_zone", "is not a known time zone"),
 		demand(item.Delay == nil, "schedule.item.delay", "is set, but the schedule gives the time"),
 		demand(item.DueTime.IsZero(), "schedule.item.due_time", "is set, but the schedule gives the time"),
 		checkItem(item, time.Time{}, 32<<10),

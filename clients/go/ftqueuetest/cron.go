@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	// A test's machine may have no time zones, or only their present names.
-	_ "time/tzdata"
+
+	"ftqueue/internal/cron"
 )
 
 type cronField struct {
@@ -28,22 +28,20 @@ var (
 		{"month", 1, 12, 12, strings.Fields("JAN FEB MAR APR MAY JUN JUL AUG SEP OCT NOV DEC")},
 		{"day of week", 0, 7, 7, strings.Fields("SUN MON TUE WED THU FRI SAT")},
 	}
-	interval   = regexp.MustCompile(`^@every (\d+h)?(\d+m)?(\d+s)?$`)
 	cronEntry  = regexp.MustCompile(`^(?:\*|(\w+)(?:-(\w+))?)?(?:/(\d+))?$`)
 	nthWeekday = regexp.MustCompile(`^(\w+)(#[1-5L]|L)$`)
-	wordStart  = regexp.MustCompile(`(^|[/_-])[a-z]`)
 )
 
 // cronMistake says what is wrong with a cron in its plain form. docs/reference/jobs.md has the rules.
-func cronMistake(cron string) string {
-	texts := strings.Fields(strings.ToUpper(cron))
+func cronMistake(times string) string {
+	texts := strings.Fields(strings.ToUpper(times))
 	switch {
-	case len(cron) > 200:
+	case len(times) > 200:
 		return "is longer than 200 bytes"
-	case intervalOf(cron) > 0:
+	case cron.Interval(times) > 0:
 		return ""
-	case strings.HasPrefix(cron, "@every"):
-		return "has an invalid interval: use whole hours, minutes and seconds, from 1 s to 366 days, as in '@every 1h30m'"
+	case strings.HasPrefix(times, "@every"):
+		return "has an invalid interval: give numbers with units that make whole seconds, from 1 s to 366 days, as in '@every 1h30m' or '@every 7d'"
 	case len(texts) != len(cronFields):
 		return "needs 5 fields: minute, hour, day of month, month and day of week"
 	}
@@ -65,15 +63,6 @@ func cronMistake(cron string) string {
 		return "never occurs: none of its months has such a day"
 	}
 	return ""
-}
-
-// intervalOf returns 0 unless the cron is a valid interval.
-func intervalOf(cron string) time.Duration {
-	length, err := time.ParseDuration(strings.TrimPrefix(cron, "@every "))
-	if err != nil || !interval.MatchString(cron) || length > year {
-		return 0
-	}
-	return length
 }
 
 // cronValues returns nil if the entry is invalid.
@@ -114,15 +103,4 @@ func (f cronField) number(word string, ifEmpty int) int {
 		return -1
 	}
 	return value
-}
-
-// zoneOf returns nil unless the IANA database has the name. Empty means UTC. A cluster ignores the case, but Go does not.
-func zoneOf(name string) *time.Location {
-	titled := wordStart.ReplaceAllStringFunc(strings.ToLower(name), strings.ToUpper)
-	for _, spelling := range []string{name, titled, strings.ToUpper(name)} {
-		if zone, err := time.LoadLocation(spelling); err == nil && spelling != "Local" {
-			return zone
-		}
-	}
-	return nil
 }

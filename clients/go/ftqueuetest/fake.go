@@ -17,7 +17,7 @@ import (
 )
 
 // A Fake has every option of a job and every setting of a queue, and refuses the values that a cluster refuses.
-// Its clock moves only with [Fake.Advance]. Its leases never end, and it checks no permissions. Its schedules and rates work only with Defaults: see [NewWith].
+// Its clock moves only with [Fake.Advance]. Its leases never end, and it checks no permissions.
 // Calls that it lacks fail with [ftqueue.ErrUnsupported].
 type Fake struct {
 	// Client calls the fake. For one with other settings, use the fake as Config.Caller.
@@ -38,22 +38,19 @@ type Fake struct {
 	usedIDs uint64
 	// onFull gets each refusal of a worker's report because a queue is full.
 	onFull func(err error, leases []uint64)
-	// The tests of a program of 0.5.0 can rely on a fake that ignores schedules and rates.
-	hasDefaults bool
 }
 
 // New returns an empty fake.
 func New(t testing.TB) *Fake { return NewWith(t, ftqueue.Config{}) }
 
-// NewWith returns an empty fake whose Client has the application's App, Defaults and OnSend. The test fails if they are invalid.
-// With Defaults, [Fake.Advance] fires the schedules that are stored: run the worker once before, so that it declares its own.
+// NewWith returns an empty fake whose Client has the application's App and OnSend. A worker with schedules or topics needs that App.
 func NewWith(t testing.TB, config ftqueue.Config) *Fake {
 	f := &Fake{
 		t: t, now: time.Now(), queues: map[string]*queue{}, leased: map[uint64]*job{}, cancelled: map[uint64]bool{},
 		named: map[api.RequestName]exchange{}, onFull: func(error, []uint64) {},
 	}
 	var err error
-	config.Caller, f.hasDefaults = f, config.Defaults != ""
+	config.Caller = f
 	if f.Client, err = ftqueue.NewClient(config); err != nil {
 		t.Fatal(err)
 	}
@@ -106,7 +103,7 @@ func (f *Fake) noteFull(err error, leases ...uint64) error {
 }
 
 // Advance moves the clock, for delays, retries, rates, sleeps, timeouts of waits and all that expires.
-// A schedule that fires sends a job for each of its times meanwhile, up to the last 100.
+// A schedule that fires sends a job for each of its times meanwhile, up to the last 100. Run the worker once before, so that it declares its schedules.
 func (f *Fake) Advance(duration time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

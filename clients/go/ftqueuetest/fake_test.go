@@ -37,20 +37,8 @@ func run(fake *ftqueuetest.Fake, handler func(context.Context, *ftqueue.Job, arg
 	fake.Run(worker)
 }
 
-func TestWithoutDefaultsARateHoldsNoJobBack(t *testing.T) {
-	fake := ftqueuetest.New(t)
-	setPolicy(t, fake, "default", api.Policy{Rate: &api.Rate{Count: 1, Period: new(time.Hour)}})
-	for range 3 {
-		must(task.Send(t.Context(), fake.Client, args{}))
-	}
-	run(fake, func(context.Context, *ftqueue.Job, args) error { return nil })
-	if left := fake.Jobs("default"); len(left) != 0 {
-		t.Fatal(left)
-	}
-}
-
 func TestARatePerGroupFollowsTheClock(t *testing.T) {
-	fake := ftqueuetest.NewWith(t, switched)
+	fake := ftqueuetest.New(t)
 	setPolicy(t, fake, "default", api.Policy{RatePerGroup: &api.Rate{Count: 1, Period: new(time.Hour)}})
 	for _, name := range []string{"ada", "ada", "bob"} {
 		must(task.Send(t.Context(), fake.Client, args{name}, ftqueue.Group(name)))
@@ -119,7 +107,12 @@ func TestAReplacedChildCountsAsSkippedUnlessItWasDead(t *testing.T) {
 		task.Handle(worker, func(ctx context.Context, job *ftqueue.Job, a args) error {
 			switch a.Name {
 			case "parent":
-				return ftqueue.Spawn(ctx, job, "all", index.Each([]args{{state}}))
+				if err := ftqueue.Spawn(ctx, job, "all", index.Each([]args{{state}})); err != nil {
+					return err
+				}
+				// It expects a result, so it stays to show its counts.
+				_, err := ftqueue.Join[int](ctx, job)
+				return err
 			case "dead":
 				return ftqueue.Reject(errors.New("broken"))
 			case "running":

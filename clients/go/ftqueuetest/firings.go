@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ftqueue/api"
+	"ftqueue/internal/cron"
 )
 
 // A long advance of a short interval must not fill the test's memory.
@@ -17,9 +18,6 @@ type firing struct {
 }
 
 func (f *Fake) firingsUntil(end time.Time) (all []firing) {
-	if !f.hasDefaults {
-		return nil
-	}
 	for _, q := range byName(f.queues) {
 		for _, s := range byName(q.schedules) {
 			for _, at := range timesOf(s, f.now, end) {
@@ -38,7 +36,7 @@ func (f *Fake) fire(one firing) {
 	}
 	s := q.schedules[one.name]
 	item := value(s.Item)
-	item.Delay = new(time.Duration)
+	item.Delay, item.KeyScope = new(time.Duration), scopeOf(item, "")
 	live := filter(q.jobs, func(j *job) bool {
 		return item.Key != "" && j.hasKey(item.Key, item.KeyScope) && j.State != api.StateDead
 	})
@@ -64,7 +62,7 @@ func (f *Fake) fire(one firing) {
 
 // timesOf returns the last of those after start, up to end. docs/reference/jobs.md has the rules for summer time.
 func timesOf(s api.Schedule, start, end time.Time) (times []time.Time) {
-	if length := intervalOf(s.Cron); length > 0 {
+	if length := cron.Interval(s.Cron); length > 0 {
 		seconds := int64(length / time.Second)
 		first := max(start.Unix()/seconds, end.Unix()/seconds-mostFirings) + 1
 		for at := time.Unix(first*seconds, 0); !at.After(end); at = at.Add(length) {
@@ -72,7 +70,7 @@ func timesOf(s api.Schedule, start, end time.Time) (times []time.Time) {
 		}
 		return times
 	}
-	table, zone := newTimetable(s.Cron), zoneOf(s.TimeZone)
+	table, zone := newTimetable(s.Cron), cron.Zone(s.TimeZone)
 	wallOf := func(at time.Time) time.Time {
 		_, offset := at.In(zone).Zone()
 		return at.UTC().Add(time.Duration(offset) * time.Second)
@@ -102,8 +100,8 @@ type timetable struct {
 	hasAllHours bool
 }
 
-func newTimetable(cron string) timetable {
-	t := timetable{fields: strings.Fields(strings.ToUpper(cron))}
+func newTimetable(times string) timetable {
+	t := timetable{fields: strings.Fields(strings.ToUpper(times))}
 	for place, field := range t.fields {
 		for entry := range strings.SplitSeq(field, ",") {
 			t.values[place] = append(t.values[place], cronValues(place, entry)...)

@@ -12,15 +12,14 @@ import (
 	"ftqueue/ftqueuetest"
 )
 
-var switched = ftqueue.Config{App: "shop", Defaults: "0.6"}
+var shop = ftqueue.Config{App: "shop"}
 
-func TestTheClockFiresSchedulesOnlyWithDefaults(t *testing.T) {
+func TestTheClockFiresSchedules(t *testing.T) {
 	for _, c := range []struct {
-		config  ftqueue.Config
 		options []ftqueue.Option
 		runs    int
-	}{{ftqueue.Config{}, nil, 0}, {switched, nil, 6}, {switched, []ftqueue.Option{ftqueue.Key("k")}, 1}} {
-		fake, runs := ftqueuetest.NewWith(t, c.config), 0
+	}{{nil, 6}, {[]ftqueue.Option{ftqueue.Key("k")}, 1}} {
+		fake, runs := ftqueuetest.NewWith(t, shop), 0
 		worker := ftqueue.NewWorker(fake.Client, ftqueue.WorkerConfig{Concurrency: 1})
 		task.Handle(worker, func(context.Context, *ftqueue.Job, args) error { runs++; return nil })
 		worker.Schedule("often", "@every 10s", task.With(args{}, c.options...))
@@ -33,7 +32,7 @@ func TestTheClockFiresSchedulesOnlyWithDefaults(t *testing.T) {
 }
 
 func TestAKeptKeySkipsNoFiringOnceItsJobHasEnded(t *testing.T) {
-	fake, runs := ftqueuetest.NewWith(t, switched), 0
+	fake, runs := ftqueuetest.NewWith(t, shop), 0
 	worker := ftqueue.NewWorker(fake.Client, ftqueue.WorkerConfig{Concurrency: 1})
 	task.Handle(worker, func(context.Context, *ftqueue.Job, args) error { runs++; return nil })
 	worker.SetQueue(api.SetQueueRequest{Queue: "default", Policy: &api.Policy{KeepKeys: new(24 * time.Hour)}})
@@ -50,7 +49,7 @@ func TestAKeptKeySkipsNoFiringOnceItsJobHasEnded(t *testing.T) {
 
 func TestALongAdvanceFiresOnlyTheLastTimes(t *testing.T) {
 	for _, cron := range []string{"@every 1s", "* * * * *"} {
-		fake := ftqueuetest.NewWith(t, switched)
+		fake := ftqueuetest.NewWith(t, shop)
 		must(fake.Client.API.SetSchedule(t.Context(), api.SetScheduleRequest{Schedule: &api.Schedule{Queue: "q", Name: "s", Cron: cron}}))
 		fake.Advance(24 * time.Hour)
 		if jobs := fake.Jobs("q"); len(jobs) != 100 || time.Until(jobs[0].DueTime) < 21*time.Hour {
@@ -76,7 +75,7 @@ func TestSchedulesFireAtTheTimesOfACluster(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			start, end := must(time.Parse(layout, c[1])), must(time.Parse(layout, c[2]))
 			time.Sleep(time.Until(start))
-			fake := ftqueuetest.NewWith(t, switched)
+			fake := ftqueuetest.NewWith(t, shop)
 			must(fake.Client.API.SetSchedule(t.Context(), api.SetScheduleRequest{Schedule: &api.Schedule{Queue: "q", Name: "s", Cron: c[0]}}))
 			fake.Advance(end.Sub(start))
 			var times []string

@@ -133,7 +133,7 @@ func (f *Fake) listResults(r *api.ListResultsRequest) (_ *api.ListResultsRespons
 	if j == nil {
 		return nil, cmp.Or[error](err, errLost)
 	}
-	response := &api.ListResultsResponse{Results: j.results[min(int(r.After), len(j.results)):], Children: &j.children}
+	response := &api.ListResultsResponse{Results: j.results[min(r.After, uint64(len(j.results))):], Children: &j.children}
 	if dead := filter(f.childrenOf(j), func(child *job) bool { return child.State == api.StateDead }); dead != nil {
 		response.FirstFailure = dead[0].failure()
 	}

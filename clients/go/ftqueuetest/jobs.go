@@ -202,7 +202,7 @@ func (f *Fake) next(q *queue) (best *job) {
 	}
 	for _, j := range q.jobs {
 		isHeldUp := j.Group != "" && (isBlocked[j.Group] || isFull(leases[j.Group], p.MaxLeasedPerGroup))
-		if isHeldUp || f.state(j) != api.StateReady || (f.hasDefaults && !q.allows(q.pacedGroup(j), f.now)) {
+		if isHeldUp || f.state(j) != api.StateReady || !q.allows(q.pacedGroup(j), f.now) {
 			continue
 		}
 		if best == nil || cmp.Or(

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ftqueue/api"
+	"ftqueue/internal/names"
 )
 
 // A plan says what becomes of a new job in its queue.
@@ -75,7 +76,7 @@ func (f *Fake) push(batches []api.Batch, acks []*job, parent *job) (*api.CommitR
 func (f *Fake) newJob(batch api.Batch, n api.NewItem) *job {
 	j := &job{due: f.now, Item: api.Item{
 		Queue: batch.Queue, Topic: batch.Topic, Body: slices.Concat(n.Body, []byte(n.Text)), Headers: n.Headers,
-		Task: n.Headers["task"], Group: n.Group, Key: n.Key, KeyScope: n.KeyScope, Replace: n.Replace, Priority: n.Priority,
+		Task: n.Headers["task"], Group: n.Group, Key: n.Key, KeyScope: scopeOf(n, batch.Topic), Replace: n.Replace, Priority: n.Priority,
 		PushTime: f.now, DueTime: n.DueTime, State: api.StateReady,
 	}}
 	if n.Delay != nil {
@@ -92,6 +93,13 @@ func (f *Fake) newJob(batch api.Batch, n api.NewItem) *job {
 	}
 	j.due = later(j.due, f.now)
 	return j
+}
+
+func scopeOf(n api.NewItem, topic string) string {
+	if n.Key == "" {
+		return ""
+	}
+	return cmp.Or(n.KeyScope, topic, names.Shortened(n.Headers["task"]))
 }
 
 // date is the time of day as a test sees it, which goes on while the fake's clock stands still.

@@ -119,7 +119,7 @@ func changed(q api.Queue, r *api.SetQueueRequest) api.Queue {
 	if value(p.RatePerGroup).Count == 0 {
 		p.RatePerGroup = nil
 	}
-	for _, flag := range []**bool{&p.ExemptWakes, &p.PrivateResults, &p.KeepArguments} {
+	for _, flag := range []**bool{&p.ExemptWakes, &p.KeepArguments} {
 		if !value(*flag) {
 			*flag = nil
 		}

@@ -24,7 +24,10 @@ func Plain(text string) (times, zone string) {
 	if fields, ok := macros[strings.ToLower(strings.TrimSpace(text))]; ok {
 		return fields, zone
 	}
-	fields := strings.Fields(interval.ReplaceAllString(text, "@every "))
+	if word := interval.FindString(text); word != "" {
+		return "@every " + plainLength(strings.TrimSpace(text[len(word):])), zone
+	}
+	fields := strings.Fields(text)
 	for place, field := range fields[:min(len(fields), len(highest))] {
 		entries := strings.Split(field, ",")
 		for i, entry := range entries {

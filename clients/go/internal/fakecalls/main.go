@@ -17,8 +17,7 @@ import (
 )
 
 func main() {
-	config := ftqueue.Config{Defaults: "0.6"}
-	fake := ftqueuetest.NewWith(nil, config)
+	fake := ftqueuetest.New(nil)
 	for in, out := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout); ; {
 		var order struct {
 			Method  string
@@ -33,7 +32,7 @@ func main() {
 		response := map[string]any{}
 		switch order.Method {
 		case "reset":
-			fake = ftqueuetest.NewWith(nil, config)
+			fake = ftqueuetest.New(nil)
 		case "advance":
 			fake.Advance(time.Duration(order.Seconds * float64(time.Second)))
 		default:

@@ -18,7 +18,7 @@ import (
 var worker *ftqueue.Worker
 
 func main() {
-	client, err := ftqueue.NewClient(ftqueue.Config{App: os.Getenv("APP"), Defaults: os.Getenv("DEFAULTS")})
+	client, err := ftqueue.NewClient(ftqueue.Config{App: os.Getenv("APP")})
 	must(err)
 	concurrency, _ := strconv.Atoi(os.Getenv("CONCURRENCY"))
 	worker = ftqueue.NewWorker(client, ftqueue.WorkerConfig{

@@ -17,9 +17,6 @@ import (
 	"ftqueue/internal/wire"
 )
 
-// switched is the program after its deploy with the switch.
-func (s *site) switched() *site { return s.with(ftqueue.Config{App: s.queue, Defaults: "0.6"}) }
-
 func (s *site) set(request api.SetQueueRequest) {
 	request.Queue = s.queue
 	must(s.client.API.SetQueue(s.ctx, request))
@@ -33,10 +30,9 @@ func awaitAmount(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
 
 var seven = ftqueue.Key("7")
 
-func TestDefaultsRefuseAnUnknownValueAndDeclarationsWithoutAName(t *testing.T) {
+func TestSchedulesAndTopicsNeedTheNameOfAnApp(t *testing.T) {
 	s, _ := onFake(t)
-	s.has(failure(ftqueue.NewClient(ftqueue.Config{Defaults: "0.7"})).Error(), `use "0.6"`)
-	scheduled, subscribed, plain := s.with(ftqueue.Config{Defaults: "0.6"}), s.with(ftqueue.Config{Defaults: "0.6"}), s.with(ftqueue.Config{Defaults: "0.6"})
+	scheduled, subscribed, plain := s.with(ftqueue.Config{}), s.with(ftqueue.Config{}), s.with(ftqueue.Config{})
 	scheduled.worker.Schedule("daily", "@daily", scheduled.task("square", square).With(number{}))
 	subscribed.task("square", square, ftqueue.Topics("news"))
 	for _, err := range []error{scheduled.worker.RunUntilEmpty(s.ctx), scheduled.worker.Declare(s.ctx), subscribed.worker.RunUntilEmpty(s.ctx)} {
@@ -46,9 +42,9 @@ func TestDefaultsRefuseAnUnknownValueAndDeclarationsWithoutAName(t *testing.T) {
 	plain.drain()
 }
 
-func TestDefaultsGiveEachTaskItsOwnKeysAndLookups(t *testing.T) {
-	onBoth(t, func(old *site) {
-		s := old.switched()
+func TestEachTaskHasItsOwnKeysAndLookups(t *testing.T) {
+	onBoth(t, func(s *site) {
+		s = s.deploy()
 		squares, doubles := s.task("square", square, keep), s.task("double", double, keep)
 		s.equal([]bool{s.send(squares, 3, seven) > 0, s.send(doubles, 4, seven) > 0, s.send(squares, 5, seven) > 0}, []bool{true, true, false})
 		s.drain()
@@ -83,7 +79,7 @@ func (s *site) subscriber(pattern string) (index, bill task, publish func(key st
 
 func withPatterns(t *testing.T, test func(s *site, pattern string)) {
 	for _, pattern := range []string{"new", "*"} {
-		t.Run(pattern, func(t *testing.T) { onBoth(t, func(s *site) { test(s.switched(), pattern) }) })
+		t.Run(pattern, func(t *testing.T) { onBoth(t, func(s *site) { test(s.deploy(), pattern) }) })
 	}
 }
 
@@ -143,8 +139,8 @@ func TestASubscriberReadsOnlyItsOwnJobs(t *testing.T) {
 func TestASubscriberChangesJobsWithoutThePermissionRead(t *testing.T) {
 	for _, pattern := range []string{"new", "*"} {
 		t.Run(pattern, func(t *testing.T) {
-			old, fake := onFake(t)
-			s := old.switched()
+			s, fake := onFake(t)
+			s = s.deploy()
 			index, bill, publish := s.subscriber(pattern)
 			if publish("7", 3); pattern != "*" {
 				s.send(bill, 1, seven)
@@ -164,8 +160,8 @@ func TestASubscriberChangesJobsWithoutThePermissionRead(t *testing.T) {
 }
 
 func TestADeadJobDoesNotStandForALaterOneWhoseKeyIsKept(t *testing.T) {
-	onBoth(t, func(old *site) {
-		s := old.switched()
+	onBoth(t, func(s *site) {
+		s = s.deploy()
 		squares := s.task("square", square)
 		after := func(n int, key string, options ...ftqueue.Option) string {
 			s.send(squares, n, append(options, ftqueue.Key(key))...)
@@ -181,9 +177,9 @@ func TestADeadJobDoesNotStandForALaterOneWhoseKeyIsKept(t *testing.T) {
 	})
 }
 
-func TestDefaultsCreateADeadLetterQueueAndFindTheLetterOfTheRightTask(t *testing.T) {
-	onBoth(t, func(old *site) {
-		s, letters := old.switched(), old.queue+".dead"
+func TestADeadLetterQueueIsCreatedAndHasTheLetterOfTheRightTask(t *testing.T) {
+	onBoth(t, func(base *site) {
+		s, letters := base.deploy(), base.queue+".dead"
 		s.worker.SetQueue(api.SetQueueRequest{Queue: s.queue, Policy: &api.Policy{DeadQueue: &letters}})
 		squares, doubles := s.task("square", square, keep), s.task("double", double, keep)
 		s.send(doubles, 4, seven)
@@ -197,8 +193,8 @@ func TestDefaultsCreateADeadLetterQueueAndFindTheLetterOfTheRightTask(t *testing
 func TestACancelReachesFailedJobsAndDeadLetters(t *testing.T) {
 	for _, name := range []string{"flow of letters", "letters", "dead jobs"} {
 		t.Run(name, func(t *testing.T) {
-			onBoth(t, func(old *site) {
-				s, place := old.switched(), old.queue
+			onBoth(t, func(base *site) {
+				s, place := base.deploy(), base.queue
 				if name != "dead jobs" {
 					place += ".dead"
 					s.worker.SetQueue(api.SetQueueRequest{Queue: s.queue, Policy: &api.Policy{DeadQueue: &place}})
@@ -228,8 +224,8 @@ func TestACancelReachesFailedJobsAndDeadLetters(t *testing.T) {
 }
 
 func TestACancelNeedsNoPermissionForTheDeadLetterQueue(t *testing.T) {
-	old, fake := onFake(t)
-	s, letters := old.switched(), old.queue+".dead"
+	base, fake := onFake(t)
+	s, letters := base.deploy(), base.queue+".dead"
 	s.worker.SetQueue(api.SetQueueRequest{Queue: s.queue, Policy: &api.Policy{DeadQueue: &letters}})
 	squares := s.task("square", square)
 	id := s.send(squares, -1, seven)
@@ -257,8 +253,8 @@ func TestACancelNeedsNoPermissionForTheDeadLetterQueue(t *testing.T) {
 func TestADeadJobIsOutdatedOnceALaterOneWithItsKeyHasSucceeded(t *testing.T) {
 	for _, hasLetters := range []bool{false, true} {
 		t.Run(fmt.Sprint(hasLetters), func(t *testing.T) {
-			onBoth(t, func(old *site) {
-				s := old.switched()
+			onBoth(t, func(s *site) {
+				s = s.deploy()
 				if hasLetters {
 					s.worker.SetQueue(api.SetQueueRequest{Queue: s.queue, Policy: &api.Policy{DeadQueue: new(s.queue + ".dead")}})
 				}
@@ -282,9 +278,9 @@ func (o *rowsOfOutbox) Exec(_ context.Context, _ string, args ...any) (int, erro
 	return 0, json.Unmarshal([]byte(args[0].(string)), &o.rows)
 }
 
-func TestDefaultsScopeEventsFollowUpsChildrenSchedulesAndOutboxRows(t *testing.T) {
-	onBoth(t, func(old *site) {
-		s, later := old.switched(), ftqueue.Delay(time.Hour)
+func TestEventsFollowUpsChildrenSchedulesAndOutboxRowsHaveScopes(t *testing.T) {
+	onBoth(t, func(base *site) {
+		s, later := base.deploy(), ftqueue.Delay(time.Hour)
 		job := func(task string) ftqueue.NewJob {
 			return ftqueue.NewTask[number](task, ftqueue.Queue(s.queue)).With(number{}, seven, later)
 		}
@@ -297,12 +293,11 @@ func TestDefaultsScopeEventsFollowUpsChildrenSchedulesAndOutboxRows(t *testing.T
 			return 0, ftqueue.Spawn(ctx, running, "all", func(yield func(ftqueue.NewJob) bool) { yield(job("child")) })
 		}), 0)
 		s.drain()
-		// The sender's switch counts, also if a worker without it starts the children.
 		type sum struct{ Results []int }
 		last := ftqueue.NewTask[sum]("last", ftqueue.Queue(s.queue))
-		last.Handle(old.worker, func(context.Context, *ftqueue.Job, sum) error { return nil })
+		last.Handle(s.worker, func(context.Context, *ftqueue.Job, sum) error { return nil })
 		must(s.client.Send(s.ctx, last.After(func(yield func(ftqueue.NewJob) bool) { yield(job("member")) }, sum{})))
-		old.drain()
+		s.drain()
 		scopes := map[string]bool{}
 		for _, item := range must(s.client.API.FindItems(s.ctx, api.FindItemsRequest{Queue: s.queue, Filter: &api.ItemFilter{Key: "7"}})).Items {
 			scopes[item.KeyScope] = true
@@ -320,56 +315,8 @@ func TestDefaultsScopeEventsFollowUpsChildrenSchedulesAndOutboxRows(t *testing.T
 	})
 }
 
-func TestDefaultsCanBeTurnedOnAndOffInALiveApplication(t *testing.T) {
-	for _, isRollback := range []bool{false, true} {
-		t.Run(map[bool]string{false: "on", true: "off"}[isRollback], func(t *testing.T) {
-			onBoth(t, func(before *site) {
-				after := before.switched()
-				if isRollback {
-					before, after = after, before
-				}
-				before.set(api.SetQueueRequest{Policy: &api.Policy{KeepKeys: new(time.Hour)}})
-				var squares, order task
-				for _, s := range []*site{before, after} {
-					squares, order = s.task("square", square, keep), s.task("order", awaitAmount, keep)
-				}
-				before.send(squares, 3, ftqueue.Key("done"))
-				before.send(order, 0, ftqueue.Key("flow"))
-				before.drain()
-				before.send(squares, 4, ftqueue.Key("waits"))
-				debounced := before.send(squares, 5, ftqueue.Key("debounced"), ftqueue.Replace())
-				once := []ftqueue.Option{ftqueue.Key("once"), ftqueue.IdempotencyKey(before.queue)}
-				id := before.send(squares, 1, once...)
-
-				s := after
-				s.equal([]uint64{s.send(squares, 0, ftqueue.Key("done")), s.send(squares, 0, ftqueue.Key("waits")), s.send(order, 0, ftqueue.Key("flow"))}, []uint64{0, 0, 0})
-				s.equal(s.send(squares, 1, once...), id)
-				s.send(squares, 6, ftqueue.Key("debounced"), ftqueue.Replace())
-				s.equal(must(squares.Status(s.ctx, s.client, debounced)).State, "gone")
-				must(amount.Send(s.ctx, s.client, order.ByKey("flow"), 11))
-				s.drain()
-				for _, reader := range []*site{before, after} {
-					result := func(of task, key string) int { return must(of.ResultByKey(s.ctx, reader.client, key)) }
-					s.equal([]int{result(squares, "done"), result(squares, "waits"), result(squares, "debounced"), result(order, "flow")}, []int{9, 16, 36, 11})
-				}
-			})
-		})
-	}
-}
-
-func TestDefaultsOfTheSenderScopeAResultOfAnyWorker(t *testing.T) {
-	onBoth(t, func(old *site) {
-		s := old.switched()
-		squares, doubles := old.task("square", square, keep), old.task("double", double, keep)
-		s.send(squares, 3, seven)
-		s.send(doubles, 4, seven)
-		old.drain()
-		s.equal([]int{must(squares.ResultByKey(s.ctx, s.client, "7")), must(doubles.ResultByKey(s.ctx, s.client, "7"))}, []int{9, 8})
-	})
-}
-
-func TestDefaultsLetATaskExceedTwentyAttemptsButNotALimitThatWasSet(t *testing.T) {
-	onBoth(t, func(old *site) {
+func TestATaskCanExceedTwentyAttemptsButNotALimitThatWasSet(t *testing.T) {
+	onBoth(t, func(s *site) {
 		attempts := func(s *site) int32 {
 			var count atomic.Int32
 			s.send(s.task("stubborn", func(context.Context, *ftqueue.Job, int) (int, error) {
@@ -379,18 +326,18 @@ func TestDefaultsLetATaskExceedTwentyAttemptsButNotALimitThatWasSet(t *testing.T
 			s.drain()
 			return count.Load()
 		}
-		free, capped := old.switched(), old.switched()
-		old.equal([]int32{attempts(old), attempts(free)}, []int32{20, 25})
-		old.equal(strings.Contains(free.log.String(), "cap those"), false)
-		old.set(api.SetQueueRequest{MaxAttempts: new(uint32(3))})
-		old.equal(attempts(capped), int32(3))
-		old.has(capped.log.String(), "cap those of a task: raise them")
+		free, capped := s.deploy(), s.deploy()
+		s.equal(attempts(free), int32(25))
+		s.equal(strings.Contains(free.log.String(), "cap those"), false)
+		s.set(api.SetQueueRequest{MaxAttempts: new(uint32(3))})
+		s.equal(attempts(capped), int32(3))
+		s.has(capped.log.String(), "cap those of a task: raise them")
 	})
 }
 
 func TestAHandlerOfEventsIsToldHowToGetItsAttempts(t *testing.T) {
-	inBubble(t, func(old *site, _ *proxy) {
-		s := old.switched()
+	inBubble(t, func(s *site, _ *proxy) {
+		s = s.deploy()
 		s.task("square", square, ftqueue.Topics("order.*"), ftqueue.MaxAttempts(25))
 		s.drain()
 		s.has(s.log.String(), "cap those of a task: raise them")
@@ -399,7 +346,7 @@ func TestAHandlerOfEventsIsToldHowToGetItsAttempts(t *testing.T) {
 
 func TestOnlyDeclareTakesBackTheAttemptsOfATask(t *testing.T) {
 	onBoth(t, func(s *site) {
-		high, plain := s.switched(), s.switched()
+		high, plain := s.deploy(), s.deploy()
 		high.task("square", square, ftqueue.MaxAttempts(25))
 		plain.task("square", square)
 		high.drain()
@@ -408,37 +355,6 @@ func TestOnlyDeclareTakesBackTheAttemptsOfATask(t *testing.T) {
 		s.is(plain.worker.Declare(s.ctx), nil)
 		s.equal(len(s.settings().TaskAttempts), 0)
 	})
-}
-
-// dropping is a cluster during its upgrade.
-type dropping struct{ api.Caller }
-
-func (d dropping) Call(ctx context.Context, call api.Call, response any) error {
-	if _, ok := call.Request.(*api.AddTracebacksRequest); ok {
-		return nil
-	}
-	return d.Caller.Call(ctx, call, response)
-}
-
-func TestDefaultsWarnOnceOfAnOlderClusterAndWork(t *testing.T) {
-	for cluster, warnings := range map[string]int{"current": 0, "older": 1, "upgrading": 1} {
-		inBubble(t, func(old *site, fake *proxy) {
-			fake.intercept(func(request any) error {
-				if _, ok := request.(*api.AddTracebacksRequest); ok && cluster == "older" {
-					return &ftqueue.Error{Code: "unimplemented"}
-				}
-				return nil
-			})
-			if cluster == "upgrading" {
-				old.client.API.Caller = dropping{fake}
-			}
-			s := old.switched()
-			s.send(s.task("square", square), 2)
-			s.start()
-			time.Sleep(10 * time.Second)
-			s.equal([]int{strings.Count(s.log.String(), "not yet at 0.6.0"), len(fake.Jobs(s.queue))}, []int{warnings, 0})
-		})
-	}
 }
 
 func TestEachResultStaysForItsOwnTasksTime(t *testing.T) {
@@ -454,14 +370,14 @@ func TestEachResultStaysForItsOwnTasksTime(t *testing.T) {
 }
 
 // twins is a flow with two joins. Each has one child that is skipped for its key. It returns their counts of failures as digits.
-func (s *site) twins(options ...ftqueue.FlowOption) task {
+func (s *site) twins() task {
 	child := s.task("square", square, ftqueue.Key("same"))
 	return s.task("parent", func(ctx context.Context, job *ftqueue.Job, _ int) (failed int, err error) {
 		for _, name := range []string{"first", "second"} {
 			if err := ftqueue.Spawn(ctx, job, name, child.Each([]number{{2}, {3}})); err != nil {
 				return 0, err
 			}
-			results, err := ftqueue.Join[any](ctx, job, options...)
+			results, err := ftqueue.Join[any](ctx, job)
 			if err != nil {
 				return 0, err
 			}
@@ -481,25 +397,21 @@ func (s *site) signalTwice(id uint64) {
 	}
 }
 
-func TestDefaultsMakeASkippedChildNoFailure(t *testing.T) {
-	onBoth(t, func(old *site) {
-		id := old.send(old.twins(), 0)
-		old.signalTwice(id)
-		old.drain()
-		old.isDead(id, "1 of its children failed: 0 dead, 0 removed, 1 skipped")
-		old.isDead(id, `Defaults "0.6"`)
-		s := old.switched()
+func TestASkippedChildIsNoFailure(t *testing.T) {
+	onBoth(t, func(s *site) {
+		s = s.deploy()
 		parent := s.twins()
-		must(s.client.API.RetryItems(s.ctx, api.RetryItemsRequest{Queue: s.queue}))
+		id := s.send(parent, 0)
+		s.signalTwice(id)
 		s.drain()
 		s.equal(must(parent.Result(s.ctx, s.client, id)), 0)
 		s.equal(strings.Count(s.log.String(), "goes on without 1 of its children"), 2)
 	})
 }
 
-func TestDefaultsLetASkippedChildFailOnlyIfItsResultIsExpected(t *testing.T) {
-	onBoth(t, func(old *site) {
-		s := old.switched()
+func TestASkippedChildFailsOnlyIfItsResultIsExpected(t *testing.T) {
+	onBoth(t, func(s *site) {
+		s = s.deploy()
 		child, add := s.task("square", square), func(sum, n int) int { return sum + n }
 		twice := func(key string) iter.Seq[ftqueue.NewJob] { return child.Using(ftqueue.Key(key)).Each(numbers(2)) }
 		flow := func(name string, function func(context.Context, *ftqueue.Job) error) uint64 {
@@ -541,19 +453,26 @@ func sendBatch[R any](s *site, name string, children iter.Seq[ftqueue.NewJob]) u
 	return must(s.client.Send(s.ctx, last.After(children, args{})))[0]
 }
 
-func TestDefaultsLeaveTheVerdictOfAnEarlierJoin(t *testing.T) {
-	onBoth(t, func(old *site) {
-		switched := old.switched()
-		parent := old.twins(ftqueue.AllowFailures())
-		switched.twins(ftqueue.AllowFailures())
-		for want, sites := range map[int][2]*site{10: {old, switched}, 1: {switched, old}} {
-			id := old.send(parent, 0)
-			sites[0].drain()
-			// A worker of 0.5.0 needs a count that covers each gap.
-			old.has(string(old.job(id).Saved.Checkpoint), `"failed":1`)
-			old.signalTwice(id)
-			sites[1].drain()
-			old.equal(must(parent.Result(old.ctx, old.client, id)), want)
+func TestTasksWithOneScopeShareTheirKeys(t *testing.T) {
+	onBoth(t, func(s *site) {
+		shared := ftqueue.KeyScope(strings.Repeat("é", 60))
+		charge, refund := s.task("charge", square, shared), s.task("refund", square, shared)
+		s.equal([]bool{s.send(charge, 1, seven) > 0, s.send(refund, 1, seven) > 0, s.send(refund, 1) > 0}, []bool{true, false, true})
+		s.equal(must(refund.StatusByKey(s.ctx, s.client, "7")).State, "ready")
+		s.has(panicOf(func() { ftqueue.KeyScope("") }), "name one scope")
+	})
+}
+
+func TestAKeyWithoutAScopeGetsThatOfItsTopicOrTask(t *testing.T) {
+	onBoth(t, func(s *site) {
+		item := func(task string) api.NewItem { return api.NewItem{Key: "7", Headers: map[string]string{"task": task}} }
+		long := strings.Repeat("x", 101)
+		pushed := must(s.client.API.Push(s.ctx, api.PushRequest{Queue: s.queue, Items: []api.NewItem{item("charge"), item(long), item("charge"), {Key: "7"}}}))
+		s.equal([]any{pushed.IDs[2:], s.job(pushed.IDs[0]).KeyScope}, []any{[]uint64{0, 0}, "charge"})
+		s.equal(s.send(s.task(long, square), 0, seven), uint64(0))
+		must(s.client.API.Subscribe(s.ctx, api.SubscribeRequest{Subscription: &api.Subscription{Queue: s.queue, Pattern: s.queue + ".*"}}))
+		for _, topic := range []string{".paid", ".shipped"} {
+			s.equal(int(must(s.client.API.Publish(s.ctx, api.PublishRequest{Topic: s.queue + topic, Items: []api.NewItem{item("charge")}})).Stored), 1)
 		}
 	})
 }

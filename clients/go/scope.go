@@ -1,0 +1,45 @@
+package ftqueue
+
+import (
+	"cmp"
+	"slices"
+
+	"ftqueue/api"
+)
+
+// KeyScope lets tasks share their deduplication keys: give each of them the same scope. By default, each task and each topic has its own.
+// It panics if the name is empty.
+func KeyScope(name string) Option {
+	if name == "" {
+		panic("ftqueue: a KeyScope cannot be empty: name one scope on the tasks that share keys")
+	}
+	return func(j *NewJob) { j.KeyScope = name }
+}
+
+// scope is empty for a job without a key.
+func (j *NewJob) scope() string {
+	if j.Key == "" {
+		return ""
+	}
+	return shortened(cmp.Or(j.KeyScope, j.Topic, j.Task))
+}
+
+func (s spec) byKey(key string) JobRef {
+	return JobRef{Queue: s.defaults.Queue, Key: key, Scope: cmp.Or(s.defaults.KeyScope, s.defaults.Task), Topics: slices.Clone(s.topics)}
+}
+
+func (r JobRef) scope() string {
+	if r.Key == "" {
+		return ""
+	}
+	return shortened(r.Scope)
+}
+
+// inScope is true in each scope for a job that was stored without one.
+func inScope(item api.Item, scope string) bool {
+	return scope == "" || item.KeyScope == "" || item.KeyScope == scope
+}
+
+func within(scope string) func(api.Item) bool {
+	return func(item api.Item) bool { return inScope(item, scope) }
+}
