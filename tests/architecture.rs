@@ -34,7 +34,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         ],
     ),
     ("core::messages::", &["event", "wire", "entry"]),
-    ("model::", &["operation", "codec", "types", "text"]),
+    ("model::", &["operation", "codec", "types", "durations text"]),
 ];
 
 /// Imports that run downwards, and are still wrong.

@@ -101,16 +101,8 @@ const LONGEST: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 /// # Errors
 /// Says what was expected.
 pub(crate) fn duration(text: &str) -> Result<Duration, String> {
-    if text.split(|letter: char| !letter.is_alphabetic()).any(|unit| unit == "M") {
-        return Err(
-            "M can mean minutes or months: write 1m for a minute, or 30d for a month".to_owned()
-        );
-    }
-    match humantime::parse_duration(&text.to_ascii_lowercase()) {
-        Ok(duration) if duration <= LONGEST => Ok(duration),
-        Ok(_) => Err("at most 365d".to_owned()),
-        Err(_) => Err("expected numbers with units, such as 500ms, 5s, 1h30m or 7d".to_owned()),
-    }
+    let duration = crate::model::durations::parse(text)?;
+    if duration <= LONGEST { Ok(duration) } else { Err("at most 365d".to_owned()) }
 }
 
 /// Reads a duration above zero.

@@ -56,7 +56,8 @@ pub(crate) fn normalize(cron: &str, zone: &str) -> Result<(String, String), Inva
     };
     let cron = spelling::plain(typed);
     if let Err(error) = Timetable::new(&cron, zone) {
-        let meant = phrases::cron_for(typed).filter(|_| error.field == "cron");
+        let meant =
+            phrases::cron_for(typed).filter(|_| error.field == "cron" && !is_interval(typed));
         let advice = |meant| invalid(format!("is a phrase: write it as '{meant}'"));
         return Err(meant.map_or(error, advice));
     }

@@ -1,6 +1,6 @@
 //! Other ways to write five fields: `@daily`, `0/5`, `?` and `CRON_TZ=`.
 //!
-//! They are rewritten before a schedule is stored, so replicas of release 0.3.0 can fire it too.
+//! They are rewritten before a schedule is stored, so that a new spelling needs no new level.
 
 use super::interval;
 
@@ -27,7 +27,7 @@ pub(super) fn split_zone(cron: &str) -> (Option<&str>, &str) {
     (Some(zone), rest.trim_ascii())
 }
 
-/// Rewrites an expression. One that needs no rewriting keeps its blanks: it must stay equal to what an earlier release stored.
+/// Rewrites an expression. One that needs no rewriting keeps its blanks: it must stay equal to what is stored already.
 pub(super) fn plain(cron: &str) -> String {
     if let Some(text) = interval::text_of(cron) {
         return interval::written(text);
