@@ -27,7 +27,7 @@ use crate::server::callers::{AccessCheck, Blocked, Caller, Decision, Missing, Ri
 use crate::server::monitor::Viewer;
 use crate::server::runtime::{Handle, Refusal, Stopped, Unavailable, Wait};
 
-/// How long a call of `Queues` waits for all replicas to announce that they support it. That takes a moment after a start.
+/// How long a call of `Queues` waits for the replicas to announce their levels and their clocks. That takes a moment after a start.
 const KNOWN_WITHIN: Duration = Duration::from_secs(1);
 /// How often it is tried meanwhile.
 const TRIED_EVERY: Duration = Duration::from_millis(50);
@@ -86,7 +86,7 @@ impl Call {
 pub(super) struct Executor {
     replica: Handle,
     gate: Arc<Gate>,
-    /// Whether a call of `Queues` was executed: from then on all replicas know these calls.
+    /// Whether a call of `Queues` was executed: from then on the start is over.
     work_is_known: AtomicBool,
     explainer: Explainer,
 }
@@ -158,6 +158,12 @@ impl Executor {
     pub(super) fn require(&self, call: &Call, command: Command) -> Result<(), Failure> {
         self.authorize(call.pass.as_ref(), call.method, &mut Operation::new(command, None))
             .map(drop)
+    }
+
+    /// The refusal of a call whose caller lacks a permission on a queue that only its answer has shown.
+    pub(super) fn denial(&self, call: &Call, method: &str, queue: &str, right: Right) -> Failure {
+        let pass = call.pass.as_ref().expect("only a caller can lack a permission");
+        self.deny(pass, method, Missing::on(queue, right))
     }
 
     /// Tells the audit log of jobs that a call has read from the replica's state, and not by its operation.

@@ -84,7 +84,7 @@ impl AccessCheck {
         Ok(())
     }
 
-    /// A child's result goes to another queue than its own. So both queues have a say in who starts it.
+    /// A child links two queues, so both have a say in who starts it.
     fn check_children(&self, command: &Command, queues: &Queues) -> Result<(), Missing> {
         let Command::Job(work) = command else { return Ok(()) };
         let which = match &**work {

@@ -61,9 +61,8 @@ impl Right {
         match self {
             Self::Push => "push",
             Self::Work => "work",
-            // Programs written for 0.5.0 expect `read` when figures are refused, and that right still allows them.
-            Self::Read | Self::Figures => "read",
-            Self::Monitor => "monitor",
+            Self::Read => "read",
+            Self::Monitor | Self::Figures => "monitor",
             Self::Manage => "manage",
             Self::Signal => "signal",
             Self::Publish => "publish",

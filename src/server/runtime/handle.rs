@@ -348,6 +348,11 @@ impl Handle {
         *self.readiness.borrow() == Readiness::Ready
     }
 
+    /// Whether new calls get the rules of the previous release, because the upgrade has not finished.
+    pub(crate) fn follows_previous_release(&self) -> bool {
+        self.shared.follows_previous_release.load(Acquire)
+    }
+
     /// Whether the replica can answer calls, and every change of that.
     pub(crate) fn readiness(&self) -> watch::Receiver<Readiness> {
         self.readiness.clone()

@@ -44,6 +44,8 @@ pub(super) struct Shared {
     pub(super) is_short: Arc<AtomicBool>,
     /// The replica's place among the members of its view, from 0. Outside a view it is 0.
     pub(super) place: Arc<AtomicUsize>,
+    /// See `Replica::follows_previous_release`.
+    pub(super) follows_previous_release: Arc<AtomicBool>,
     /// How the thread for snapshots removes files.
     pub(super) removal: Removal,
     /// How many answers wait for space.

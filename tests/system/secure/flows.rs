@@ -163,7 +163,7 @@ async fn a_caller_that_can_only_push_forges_no_step_and_a_dead_letter_takes_its_
 }
 
 #[tokio::test]
-async fn a_queue_can_keep_its_results_and_a_signal_names_its_sender() {
+async fn a_childs_error_is_private_and_a_signal_names_its_sender() {
     let site = Site::new();
     site.add_caller("lead", "work = ['flows']\npush = ['flows', 'parts']");
     site.add_caller("ann", "signal = ['flows']");
@@ -183,14 +183,9 @@ async fn a_queue_can_keep_its_results_and_a_signal_names_its_sender() {
     let Item { lease, saved, .. } = receive(lead, "flows").await;
     assert_eq!(saved.unwrap().signals[0].sender, "ann");
 
-    for (is_private, expected) in [(true, "RIGHT_MISSING"), (false, "OK")] {
-        let policy = Some(Policy { private_results: Some(is_private), ..Default::default() });
-        let set = SetQueueRequest { queue: "parts".into(), policy, ..Default::default() };
-        assert_eq!(outcome(admin, "SetQueue", set).await, "OK");
-        let save =
-            SaveRequest { lease, version: 1, children: one("parts", false), ..Default::default() };
-        assert_eq!(outcome(lead, "Save", save).await, expected);
-    }
+    let save =
+        SaveRequest { lease, version: 1, children: one("parts", false), ..Default::default() };
+    assert_eq!(outcome(lead, "Save", save).await, "OK");
     // An error can tell as much as a result.
     let (leases, error) = (vec![receive(admin, "parts").await.lease], "secret".into());
     assert_eq!(
@@ -209,6 +204,46 @@ async fn a_queue_can_keep_its_results_and_a_signal_names_its_sender() {
         };
         let page: ListResultsResponse = call(caller, "ListResults", list).await.unwrap();
         assert_eq!(page.first_failure.map(|it| it.error).as_deref(), expected);
+    }
+}
+
+#[tokio::test]
+async fn push_starts_a_child_but_its_result_needs_read_or_work() {
+    let site = Site::new();
+    site.add_caller("lead", "work = ['flows']\npush = ['flows', 'parts']");
+    site.add_caller("viewer", "read = ['flows']");
+    site.add_caller("reader", "work = ['flows']\nread = ['parts']");
+    site.add_caller("both", "work = ['flows', 'parts']");
+    let cluster = site.start(1, &[]).await;
+    let line = Line::open(cluster.replicas[0].grpc, &tls(&site)).await.unwrap();
+    let [lead, viewer, reader, both, admin] =
+        &["lead", "viewer", "reader", "both", "admin"].map(|it| line.as_caller(&site, it));
+    // A long result is kept apart from its job.
+    for body in [b"secret".to_vec(), vec![b'x'; 20_000]] {
+        push(lead, "flows").await;
+        let Item { lease, id, .. } = receive(lead, "flows").await;
+        let children = one("parts", false);
+        let save = SaveRequest { lease, version: 1, children, ..Default::default() };
+        assert_eq!(outcome(lead, "Save", save).await, "OK");
+        let child = receive(admin, "parts").await.lease;
+        let results = vec![NewResult { lease: child, body: body.clone() }];
+        let commit = CommitRequest { acks: vec![child], results, ..Default::default() };
+        assert_eq!(outcome(admin, "Commit", commit).await, "OK");
+        let delete = DeleteQueueRequest { queue: "parts".into() };
+        assert_eq!(outcome(admin, "DeleteQueue", delete).await, "OK");
+
+        let list = async |caller, by| {
+            let request = ListResultsRequest { by: Some(by), ..Default::default() };
+            let page = call::<ListResultsResponse>(caller, "ListResults", request).await;
+            page.map(|mut page| page.results.remove(0).body)
+        };
+        let (by_lease, denied) = (list_results_request::By::Lease(lease), "RIGHT_MISSING");
+        let by_id = list_results_request::By::Job(JobId { queue: "flows".into(), id });
+        assert_eq!(list(lead, by_lease.clone()).await.unwrap_err(), denied);
+        assert_eq!(list(viewer, by_id).await.unwrap_err(), denied);
+        for caller in [reader, both] {
+            assert_eq!(list(caller, by_lease.clone()).await.unwrap(), body);
+        }
     }
 }
 

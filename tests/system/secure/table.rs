@@ -123,7 +123,8 @@ fn row(path: &str, Target { label, queue_id, lease, item }: Target) -> (&'static
         // What it tells to whom is tested in `incidents`.
         "Queues/CheckLeases" => row!("known", Nothing, CheckLeasesRequest { leases }),
         "Queues/CheckRelease" => {
-            row!("known", Nothing, CheckReleaseRequest { release: "0.7.0".into() })
+            let release = "0.7.0".to_owned();
+            row!("known", Nothing, CheckReleaseRequest { release })
         }
         "Queues/SetSchedule" => row!("manage and push", Name, SetScheduleRequest { schedule }),
         "Queues/DeleteSchedule" => row!("manage", Name, DeleteScheduleRequest { queue, name }),

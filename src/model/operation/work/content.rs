@@ -48,6 +48,9 @@ const STUB: usize = 0x20;
 /// The same for a job with a task, from level 4 on.
 const TASK_STUB: usize = 0x21;
 
+/// The only header that a result can have.
+const SOURCE: &str = "queue";
+
 const _: () = assert!(MAX_HEADERS < STUB && MAX_CONTENT <= Stub::LONGEST as usize);
 
 impl Content {
@@ -66,6 +69,16 @@ impl Content {
     /// As [`Self::new`].
     pub fn of_body(body: &[u8]) -> Self {
         Self::new(0, Vec::new(), body)
+    }
+
+    /// A result that remembers the queue of the child that gave it.
+    pub(crate) fn with_source(&self, queue: &str) -> Self {
+        Self::new(0, vec![(SOURCE, queue)], self.body())
+    }
+
+    /// That queue. None if it has a stub, or needs no permission besides that on its parent's queue.
+    pub(crate) fn source(&self) -> Option<&str> {
+        self.headers().into_iter().find(|(key, _)| *key == SOURCE).map(|(_, queue)| queue)
     }
 
     /// As [`Self::new`], with options.
@@ -322,8 +335,8 @@ impl Content {
         Self::own(&bytes)
     }
 
-    /// The same without the options that release 0.5.0 does not know. None if it has neither.
-    pub(crate) fn without_options_of_0_6(&self) -> Option<Self> {
+    /// The same without `key_scope` and `max_age`. None if it has neither.
+    pub(crate) fn without_scope_and_age(&self) -> Option<Self> {
         self.read_options(ItemOptions::skip_tagged).filter(|level| *level >= Level::V0_6)?;
         let (push_time, headers, body) = self.parts();
         let options = ItemOptions { key_scope: None, max_age: None, ..self.options() };

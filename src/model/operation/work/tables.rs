@@ -61,7 +61,7 @@ options! {
             "policy.rate_per_group.period" "must be whole seconds, from 1 s to 366 days";
         /// Whether a job that wakes is exempt from `max_per_group`.
         exempt_wakes: bool = false, 20, V0_6, 0..=1, "policy.exempt_wakes" "is neither true nor false";
-        /// Whether children need a caller that can read the queue. Only the access check reads it.
+        /// Whether children need a caller that can read the queue, until the upgrade from 0.6.0 has finished. No call sets it.
         private_results: bool = false, 21, V0_6, 0..=1, "policy.private_results" "is neither true nor false";
         /// Whether the caller that named the dead queue could have saved checkpoints there.
         trusts_dead_queue: bool = true, 22, V0_6, 0..=1, "policy.dead_queue" "is neither true nor false";

@@ -17,7 +17,6 @@ use crate::model::operation::work::limits::{
 };
 use crate::model::operation::{Name, Objection, Rejection, RequestName, prefix_of};
 use crate::net::proto::Holder;
-use crate::server::callers::Right;
 use crate::server::runtime::{Refusal, Unavailable};
 
 /// The domain of all reasons.
@@ -346,9 +345,7 @@ fn denied(denial: Denial) -> Row {
     let mut metadata = vec![outcome(false)];
     let code = match denial {
         Denial::RightMissing { caller, missing } => {
-            // Programs written for 0.3.0 expect `admin` when a backup is refused, and that right still allows it.
-            let right = if missing.right == Right::Backup { Right::Admin } else { missing.right };
-            let (right, subject) = (right.name().to_owned(), right.subject());
+            let (right, subject) = (missing.right.name().to_owned(), missing.right.subject());
             metadata.extend([("caller", caller), ("right", right), (subject, missing.queue)]);
             Code::PermissionDenied
         }

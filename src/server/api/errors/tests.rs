@@ -4,7 +4,7 @@ use std::time::Duration;
 use super::*;
 use crate::model::operation::Resource;
 use crate::model::types::ReplicaId;
-use crate::server::callers::Missing;
+use crate::server::callers::{Missing, Right};
 
 /// A status as a client sees it: code, reason, sorted metadata, message.
 fn seen(failure: Failure) -> (Code, String, String, String) {
@@ -212,7 +212,7 @@ fn every_failure() -> Vec<Expected> {
             (
                 Code::PermissionDenied,
                 "RIGHT_MISSING",
-                "caller=billing outcome=not_executed queue=* right=admin",
+                "caller=billing outcome=not_executed queue=* right=backup",
             ),
             "caller billing lacks the right admin or backup",
         ),

@@ -36,7 +36,7 @@ impl Check {
         }
         self.count_batches("children", &children);
         let children = children.into_iter().enumerate().take(MAX_NAMES);
-        JobOp::Save(Save {
+        let save = JobOp::Save(Save {
             lease,
             version,
             checkpoint: checkpoint.and_then(|body| self.saved_body(&body, || "checkpoint".into())),
@@ -48,7 +48,8 @@ impl Check {
             finished_step,
             read_signal,
             wait_for: wait_for.map(|wait| self.wait_for(wait)),
-        })
+        });
+        self.within_size("children", save)
     }
 
     fn children(&mut self, place: usize, batch: proto::Batch) -> Batch {
@@ -144,10 +145,18 @@ pub(super) async fn first_failure(
     viewer: Viewer,
 ) -> Result<Option<proto::Failure>, Failure> {
     let found = replica.read(move |it| it.first_failure(&whose)).await.map_err(Failure::Refused)?;
-    let may_see = |queue: &str| {
-        [Right::Read, Right::Work].into_iter().any(|it| viewer.has(it, &Name::from(queue)))
-    };
-    Ok(found.filter(|it| may_see(&it.queue)).map(failure))
+    Ok(found.filter(|it| sees_outcomes(&viewer, &it.queue)).map(failure))
+}
+
+/// The queue of the first child whose result the viewer must not see. The results must have their bodies.
+pub(super) fn hidden_source<'a>(page: &'a ResultPage, viewer: &Viewer) -> Option<&'a str> {
+    let mut sources = page.results.iter().filter_map(|(_, result)| result.source());
+    sources.find(|queue| !sees_outcomes(viewer, queue))
+}
+
+/// `push` starts a child, but does not show what became of it.
+fn sees_outcomes(viewer: &Viewer, queue: &str) -> bool {
+    [Right::Read, Right::Work].into_iter().any(|it| viewer.has(it, &Name::from(queue)))
 }
 
 pub(super) fn children(

@@ -13,6 +13,7 @@ mod receive;
 mod release;
 mod request;
 mod response;
+pub(super) mod scopes;
 mod settings;
 mod signals;
 pub(super) mod times;
@@ -78,6 +79,12 @@ impl QueuesService {
         }
     }
 
+    /// The check of a request that brings jobs.
+    fn check_of_jobs<T>(&self, request: &Request<T>) -> Check {
+        let has_own_rule = request.extensions().get::<scopes::OwnKeyRule>().is_some();
+        Check::of_jobs(!has_own_rule && !self.executor.replica().follows_previous_release())
+    }
+
     async fn execute(&self, call: Call, check: Check, work: JobOp) -> Result<Answered, Status> {
         check.finish().map_err(Failure::Invalid)?;
         let (work, viewer) = (Arc::new(work), call.viewer());
@@ -120,17 +127,16 @@ impl QueuesService {
 impl Queues for QueuesService {
     async fn push(&self, request: Request<PushRequest>) -> Result<Response<PushResponse>, Status> {
         let mut call = Call::of(&request);
-        let mut check = Check::default();
+        let mut check = self.check_of_jobs(&request);
         let PushRequest { queue, items, request, must_exist, one_time_name } = request.into_inner();
         call.request = check.request(request);
         call.must_exist(must_exist);
         if let Some(name) = check.one_time_name(one_time_name, call.request.is_some()) {
             call.name_once(&name);
         }
-        let queue = check.name("queue", queue);
-        let contents = check.items("items", &items, None);
+        let work = check.push(queue, &items);
         drop(items);
-        let answered = self.execute(call, check, JobOp::Push { queue, items: contents }).await?;
+        let answered = self.execute(call, check, work).await?;
         let Answered { sequence, duplicate, .. } = answered;
         Ok(Response::new(PushResponse { ids: answered.ids(), sequence, duplicate }))
     }
@@ -139,7 +145,7 @@ impl Queues for QueuesService {
         &self,
         request: Request<PublishRequest>,
     ) -> Result<Response<PublishResponse>, Status> {
-        let (mut call, mut check) = (Call::of(&request), Check::default());
+        let (mut call, mut check) = (Call::of(&request), self.check_of_jobs(&request));
         let PublishRequest { topic, items, request } = request.into_inner();
         (call.request, call.method) = (check.request(request), Some("Publish"));
         let work = check.publish(topic, &items);
@@ -155,7 +161,7 @@ impl Queues for QueuesService {
         request: Request<CommitRequest>,
     ) -> Result<Response<CommitResponse>, Status> {
         let mut call = Call::of(&request);
-        let mut check = Check::default();
+        let mut check = self.check_of_jobs(&request);
         let CommitRequest { acks, pushes, request, must_exist, results, exceed_limits } =
             request.into_inner();
         call.request = check.request(request);
@@ -417,7 +423,7 @@ impl Queues for QueuesService {
     }
 
     async fn save(&self, request: Request<SaveRequest>) -> Result<Response<SaveResponse>, Status> {
-        let (call, mut check) = (Call::of(&request), Check::default());
+        let (call, mut check) = (Call::of(&request), self.check_of_jobs(&request));
         let waits = request.get_ref().wait_for.is_some();
         let work = check.save(request.into_inner());
         let Answered { done, sequence, .. } = self.execute(call, check, work).await?;
@@ -451,7 +457,7 @@ impl Queues for QueuesService {
         let (call, mut check) = (Call::of(&request), Check::default());
         let mut reservation = Reservation::of(&request, call.timeout, &self.answers);
         let work = check.list_results(request.into_inner());
-        let viewer = call.viewer();
+        let (viewer, asked) = (call.viewer(), call.clone());
         let Answered { work, done, sequence, .. } = self.execute(call, check, work).await?;
         let JobReply::Results(mut page) = done else { unanswerable(&done) };
         let first_failure = match &*work {
@@ -463,6 +469,9 @@ impl Queues for QueuesService {
         reservation.for_results(&page.results).await?;
         bodies::complete_results(self.executor.replica(), &mut page.results, reservation.left())
             .await?;
+        if let Some(queue) = flows::hidden_source(&page, &asked.viewer()) {
+            return Err(self.executor.denial(&asked, "ListResults", queue, Right::Read).into());
+        }
         Ok(reservation
             .respond(ListResultsResponse { first_failure, ..flows::page(*page, sequence) }))
     }
@@ -552,7 +561,7 @@ impl Queues for QueuesService {
     ) -> Result<Response<SetScheduleResponse>, Status> {
         let mut call = Call::of(&request);
         let mut reservation = Reservation::of(&request, call.timeout, &self.answers);
-        let mut check = Check::default();
+        let mut check = self.check_of_jobs(&request);
         let schedule = request.into_inner().schedule.unwrap_or_default();
         let queue = schedule.queue.clone();
         let as_text = schedule.item.as_ref().is_some_and(|item| !item.text.is_empty());

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::request::Check;
+use super::scopes;
 use super::times::{self, now};
 use crate::model::codec::Writer;
 use crate::model::operation::work::limits::{
@@ -14,7 +15,16 @@ use crate::model::operation::work::{
 use crate::net::proto;
 use crate::server::api::errors::LONG_BODY;
 
+/// The longest operation whose items have grown, in bytes. The state machine takes 64 for each item beyond [`MAX_PUSH`], and the
+/// rest of that is left for the names of the request and its caller.
+const MAX_GROWN: usize = MAX_PUSH + MAX_ITEMS * 56;
+
 impl Check {
+    pub(super) fn push(&mut self, queue: String, items: &[proto::NewItem]) -> JobOp {
+        let (queue, items) = (self.name("queue", queue), self.items("items", items, None));
+        self.within_size("items", JobOp::Push { queue, items })
+    }
+
     /// The items of a push or a batch, which begin to exist now. `field` is where they are in the request.
     pub(super) fn items(
         &mut self,
@@ -57,7 +67,6 @@ impl Check {
         self.count_batches("pushes", &pushes);
         let mut for_parents = ForParents { results: self.results(&acks, results), siblings: 0 };
         let (mut batches, mut publications) = (Vec::new(), Vec::new());
-        let has_topics = pushes.iter().any(|batch| !batch.topic.is_empty());
         for (place, batch) in pushes.into_iter().enumerate().take(MAX_NAMES) {
             let field = |name: &str| format!("pushes[{place}].{name}");
             if batch.siblings && (acks.len() != 1 || !batch.topic.is_empty()) {
@@ -83,7 +92,7 @@ impl Check {
             true => JobOp::Commit { acks, pushes: batches },
             false => JobOp::Publish { acks, pushes: batches, publications },
         };
-        if has_topics { self.within_size("pushes", work) } else { work }
+        self.within_size("pushes", work)
     }
 
     pub(super) fn publish(&mut self, topic: String, items: &[proto::NewItem]) -> JobOp {
@@ -106,17 +115,20 @@ impl Check {
         Publication { topic: valid.unwrap_or_default(), items }
     }
 
-    /// Each event has its topic, so the operation can be longer than any that the replicas take.
-    fn within_size(&mut self, field: &str, work: JobOp) -> JobOp {
+    /// Topics and scopes can make the operation longer than any that the replicas take.
+    pub(super) fn within_size(&mut self, field: &str, work: JobOp) -> JobOp {
+        if !self.has_grown {
+            return work;
+        }
         let encoded_len = || {
             let mut bytes = Vec::new();
             work.encode(&mut Writer::new(&mut bytes));
             bytes.len()
         };
         let bytes = work.known_len().unwrap_or_else(encoded_len);
-        if bytes > MAX_PUSH {
+        if bytes > MAX_GROWN {
             let allowed = format!(
-                "has {bytes} bytes with the topic of each job, but may have up to {MAX_PUSH}"
+                "has {bytes} bytes with the topic and the scope of each job, but may have up to {MAX_GROWN}: send fewer jobs in one call"
             );
             self.wrong(field, allowed);
         }
@@ -163,7 +175,10 @@ impl Check {
         field: impl Fn(&'static str) -> String,
     ) -> Option<Content> {
         let ((body_field, body), headers) = (body(item), &item.headers);
-        let (options, bytes) = (options(item, now, topic), header_bytes(item));
+        let (mut options, bytes) = (options(item, now, topic), header_bytes(item));
+        let implied = self.implies_scopes.then(|| scopes::implied(item, topic)).flatten();
+        self.has_grown |= topic.is_some() || implied.is_some();
+        options.key_scope = implied.or(options.key_scope);
         if !item.body.is_empty() && !item.text.is_empty() {
             self.wrong(field("text"), "is set as well as body: give one of them");
         } else if body.len() > MAX_BODY {
@@ -267,7 +282,7 @@ mod tests {
 
     #[test]
     fn events_for_one_queue_are_refused_if_their_topics_make_them_too_long() {
-        let body = vec![0; MAX_PUSH / MAX_ITEMS - 50].into();
+        let body = vec![0; MAX_PUSH / MAX_ITEMS - 20].into();
         let items = vec![proto::NewItem { body, ..Default::default() }; MAX_ITEMS];
         for results in [Vec::new(), vec![proto::NewResult { lease: 1, ..Default::default() }]] {
             for (topic, fits) in [("t".to_owned(), true), ("t".repeat(100), false)] {
@@ -277,6 +292,19 @@ mod tests {
                 check.commit(vec![1], vec![batch], results.clone());
                 assert_eq!(check.finish().is_ok(), fits);
             }
+        }
+    }
+
+    #[test]
+    fn a_full_push_takes_the_scopes_of_usual_tasks_and_is_refused_with_very_long_ones() {
+        use prost::Message as _;
+        for (task, fits) in [("t".repeat(50), true), ("t".repeat(100), false)] {
+            let headers = [("task".to_owned(), task)].into();
+            let mut item = proto::NewItem { key: "k".into(), headers, ..Default::default() };
+            item.body = vec![0; MAX_PUSH / MAX_ITEMS - item.encoded_len() - 6].into();
+            let mut check = Check::of_jobs(true);
+            check.push("q".into(), &vec![item; MAX_ITEMS]);
+            assert_eq!(check.finish().is_ok(), fits);
         }
     }
 }

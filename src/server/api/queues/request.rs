@@ -25,9 +25,18 @@ const BESIDES_WAIT: Duration = Duration::from_secs(10);
 pub(in crate::server::api) struct Check {
     names: request::Check,
     violations: Vec<Violation>,
+    /// Whether keys get the scopes of their topics and tasks.
+    pub(super) implies_scopes: bool,
+    /// Whether items have got a topic or a scope that the request's items lack.
+    pub(super) has_grown: bool,
 }
 
 impl Check {
+    /// For a request that brings jobs.
+    pub(super) fn of_jobs(implies_scopes: bool) -> Self {
+        Self { implies_scopes, ..Self::default() }
+    }
+
     pub(in crate::server::api) fn wrong(
         &mut self,
         field: impl Into<String>,

@@ -125,7 +125,7 @@ impl Check {
         self.name(FIELD, name)
     }
 
-    /// A burst of 0 is left out, so that a rate can be set during an upgrade. Its count then removes the burst.
+    /// A burst of 0 is left out: the rate's count removes the burst.
     fn burst(&mut self, field: &str, rate: Option<proto::Rate>) -> Option<u32> {
         let proto::Rate { count, burst, .. } = rate.filter(|it| it.count > 0 && it.burst > 0)?;
         if burst > count {
@@ -193,7 +193,7 @@ impl Check {
         given.chain(removed.into_iter().map(|key| (key.into(), None))).collect()
     }
 
-    /// The count and the period. An hour is left out, so that such a rate can be set during an upgrade.
+    /// The count and the period. An hour is left out, because the count implies it.
     fn rate(&mut self, policy: &proto::Policy) -> (Option<u32>, Option<u32>) {
         let Some(rate) = policy.rate else {
             return (policy.max_per_hour, None);

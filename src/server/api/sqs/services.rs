@@ -19,6 +19,7 @@ use crate::net::calls::Call;
 use crate::net::proto::{ReceiveRequest, ReleaseRequest};
 use crate::server::api::access::gate::Pass;
 use crate::server::api::http::{Grpc, PREFIX, failed};
+use crate::server::api::queues::scopes::OwnKeyRule;
 use crate::server::api::transport::origin::Origin;
 
 /// How long a call is tried again. The SDKs give up after a few quick tries, which a change of view can outlast.
@@ -76,6 +77,7 @@ impl Services {
         *request.method_mut() = Method::POST;
         *request.uri_mut() = Uri::from_static(path);
         request.extensions_mut().insert(Arc::clone(origin));
+        request.extensions_mut().insert(OwnKeyRule);
         if let Some(pass) = pass {
             request.extensions_mut().insert(pass.clone());
         }

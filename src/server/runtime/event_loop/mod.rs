@@ -247,6 +247,8 @@ impl EventLoop {
             changes.iter().for_each(*log);
         }
         self.follow_difference();
+        let follows = self.replica.follows_previous_release();
+        self.shared.follows_previous_release.store(follows, Relaxed);
         self.publish_readiness();
     }
 

@@ -87,7 +87,7 @@ pub(in crate::core::jobs::queue) fn overridden(
 pub(in crate::core::jobs::queue) fn values(
     settings: &Settings,
     texts: &Texts,
-) -> [(&'static str, String); 21] {
+) -> [(&'static str, String); 20] {
     let Settings {
         paused: _,
         lease,

@@ -8,6 +8,7 @@ use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::QueueId;
 use crate::model::operation::work::JobReply;
 use crate::model::operation::{Name, integer};
+use crate::model::types::Level;
 
 /// What a replica knows of a queue's id, or of a lease.
 #[derive(Clone, Copy, Debug)]
@@ -52,9 +53,10 @@ impl Queues {
         leases.filter(|lease| !self.is_lost(*lease)).collect()
     }
 
-    /// Whether a queue lets only its readers start children in it.
+    /// Whether a queue lets only its readers start children in it. 0.6.0 has that setting, and it holds until results are private.
     pub(crate) fn has_private_results(&self, name: &str) -> bool {
-        self.named_queue(name).is_ok_and(|(_, queue)| queue.settings().private_results)
+        self.level < Level::V0_7
+            && self.named_queue(name).is_ok_and(|(_, queue)| queue.settings().private_results)
     }
 
     /// A page of up to `most` queues that match a pattern, begin with `prefix` and come after `after`. It visits no other

@@ -12,9 +12,10 @@ use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::Rejection;
 use crate::model::operation::work::limits::MAX_ANSWER;
 use crate::model::operation::work::{Content, JobReply, Link, ResultPage, Whose};
+use crate::model::types::Level;
 
-/// The results of a commit by parent: each as it was sent, and what the state keeps of it.
-pub(super) type NewResults<'a> = BTreeMap<Link, Vec<(&'a Content, Content)>>;
+/// The results of a commit by parent: each in full, and what the state keeps of it.
+pub(super) type NewResults = BTreeMap<Link, Vec<(Content, Content)>>;
 
 impl Queues {
     pub(in crate::core::jobs::queue) fn record_of(&self, job: Link) -> Option<Cow<'_, ItemRecord>> {
@@ -43,15 +44,16 @@ impl Queues {
     }
 
     /// The results that have a parent, and what they need. Long ones take the numbers after `last_body`.
-    pub(super) fn plan_results<'a>(
+    pub(super) fn plan_results(
         &self,
         acks: &[Acked],
-        results: &'a [(u8, Content)],
+        results: &[(u8, Content)],
         last_body: &mut u64,
-    ) -> (NewResults<'a>, Beside) {
+    ) -> (NewResults, Beside) {
         let (mut new, mut beside) = (NewResults::new(), Beside::default());
         for (place, result) in results {
-            let Some(parent) = acks.get(usize::from(*place)).and_then(|it| it.parent) else {
+            let Some(child @ &Acked { parent: Some(parent), .. }) = acks.get(usize::from(*place))
+            else {
                 continue;
             };
             if !new.contains_key(&parent) {
@@ -62,19 +64,26 @@ impl Queues {
                 beside.more += Size::of_parents((!flows.results.has(parent.id)).into());
                 beside.queues.push(parent.queue);
             }
-            let kept = self.reduce(result, last_body);
+            // Its reader needs a permission on the child's queue, which may be gone by then.
+            let result = match self.queues.get(&child.queue) {
+                Some(source) if child.queue != parent.queue && self.level >= Level::V0_7 => {
+                    result.with_source(&source.name.to_string())
+                }
+                _ => result.clone(),
+            };
+            let kept = self.reduce(&result, last_body);
             beside.more += Size::of_result(&kept);
             new.entry(parent).or_default().push((result, kept));
         }
         (new, beside)
     }
 
-    pub(super) fn store_results(&mut self, new: NewResults<'_>) {
+    pub(super) fn store_results(&mut self, new: NewResults) {
         for (Link { queue, id }, results) in new {
             self.steps += results.len() as u64;
             self.change(queue, |queue, shared| {
                 for (stub, sent) in
-                    results.iter().filter_map(|(sent, kept)| Some((kept.stub()?, *sent)))
+                    results.iter().filter_map(|(sent, kept)| Some((kept.stub()?, sent)))
                 {
                     shared.bodies.add(stub, sent.clone());
                 }

@@ -19,7 +19,7 @@ pub(in crate::core::jobs::queue) enum Asked {
 
 /// A scope and a `max_age` do not count: an upgrade of the cluster or of the sender can come between two tries.
 fn add_item(digest: &mut Digest, item: &Content, level: Level) {
-    let without = item.without_options_of_0_6();
+    let without = item.without_scope_and_age();
     digest.add_long(without.as_ref().unwrap_or(item).without_time(), level);
 }
 
