@@ -114,9 +114,7 @@ pub struct Config {
     pub level: Level,
     /// Whether it keeps the cluster at the level of the previous release, unless that has risen already.
     pub holds_upgrade: bool,
-    /// Whether it raises the cluster's level once all replicas know a higher one. Stories are easier to read without that.
-    pub raises_level: bool,
-    /// Whether the first calls of a new cluster wait for its level and its limit. Tests imitate release 0.5.0 without that.
+    /// Whether a cluster's level and memory limit come before its first call. The protocol's stories leave out those entries.
     pub opens_cluster: bool,
     /// None if it does not compare its state, and ignores verdicts. Otherwise its driver must serve `Service::take_unhashed`.
     pub compare: Option<ComparePace>,
@@ -172,7 +170,6 @@ impl Config {
             limits: Limits::DEFAULT,
             level: Level::HIGHEST,
             holds_upgrade: false,
-            raises_level: true,
             opens_cluster: true,
             compare: None,
             planted: None,

@@ -20,7 +20,7 @@ use crate::core::messages::wire::ClusterId;
 use crate::core::replica::Snapshot;
 use crate::core::storage::{self, BackupHeader, BackupReader, Owner, Restore};
 use crate::model::text::shown;
-use crate::model::types::{Level, MAX_REPLICAS, ReplicaId, Stub, ViewNumber};
+use crate::model::types::{MAX_REPLICAS, ReplicaId, Stub, ViewNumber};
 
 /// How many bytes of bodies go into one file.
 const BODY_FILE: u64 = 16 << 20;
@@ -175,12 +175,6 @@ fn make(arguments: &RestoreArguments) -> Result<(Summary, Option<usize>), NotMad
         };
     let owner = Owner { cluster: cluster_name.clone(), replica: ReplicaId(*id) };
     queues.begin_cluster(1 + ClusterId::from_name(cluster_name).0 % 4_096);
-    if *paused && queues.level() < Level::V0_6 {
-        let warning = "this backup has an earlier format, but --paused needs that of 0.6.0: no earlier release can use the \
-                       directory, and a hold has no effect. To keep the way back, restore without --paused, and keep the \
-                       workers stopped";
-        progress.suspend(|| writeln!(io::stderr(), "warning: {warning}")).ok();
-    }
     let count = match paused.then(|| queues.pause_all()).transpose() {
         Ok(count) => count,
         Err(queue) => {
@@ -326,7 +320,8 @@ mod tests {
         };
         change(&mut header);
         let mut bytes = Vec::new();
-        let mut backup = BackupWriter::begin(&mut bytes, &header, Level::HIGHEST).unwrap();
+        let mut backup =
+            BackupWriter::begin(&mut bytes, &header, crate::model::types::Level::HIGHEST).unwrap();
         queues.encode(&mut |part| backup.part(part)).unwrap();
         backup.end().unwrap();
         bytes

@@ -36,7 +36,7 @@ struct Values<'a> {
 type Show = fn(&Values<'_>) -> String;
 
 /// Each setting by its name in the API.
-const SETTINGS: [(&str, Show); 21] = [
+const SETTINGS: [(&str, Show); 20] = [
     ("paused", |it| switch(it.paused)),
     ("lease_duration", |it| format_length(it.lease)),
     ("max_attempts", |it| limit(it.max_attempts.into())),

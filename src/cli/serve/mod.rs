@@ -78,14 +78,12 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
     limits.warning(&memory).iter().chain(&arenas).for_each(|warning| warn!("{warning}"));
     config.set_memory(memory.bytes);
     let cluster = ClusterId::from_name(&arguments.cluster_name);
-    let is_held = arguments.hold_upgrade && !storage::has_newest_format(&arguments.data);
-    if is_held != arguments.hold_upgrade {
+    if arguments.hold_upgrade && storage::has_newest_format(&arguments.data) {
         warn!(
             "--hold-upgrade has no effect: the upgrade has finished, and only a restore leads back"
         );
     }
-    let (security, key) =
-        secure(&arguments.security, cluster, arguments.sqs.sqs.is_some(), is_held)?;
+    let (security, key) = secure(&arguments.security, cluster, arguments.sqs.sqs.is_some())?;
 
     let no_runtime = |error| Failure::Start(format!("no runtime: {error}"));
     let tokio =
@@ -188,11 +186,10 @@ fn secure(
     arguments: &SecurityArguments,
     cluster: ClusterId,
     serves_sqs: bool,
-    is_held: bool,
 ) -> Result<(Security, watch::Receiver<ClusterKey>), Failure> {
     let mut files = Watcher::default();
     let Keys { key, fingerprints } = arguments.keys(cluster, &mut files).map_err(Failure::Usage)?;
-    let gate = arguments.gate(serves_sqs, is_held, &mut files).map_err(Failure::Usage)?.into();
+    let gate = arguments.gate(serves_sqs, &mut files).map_err(Failure::Usage)?.into();
     if fingerprints.is_none() {
         warn!("{}", Security::NO_KEY);
     }

@@ -15,7 +15,7 @@ use crate::server::callers::SqsKey;
 pub(crate) const VARIABLE: &str = "FTQUEUE_CLUSTER_KEY";
 /// The bytes of a secret.
 const BYTES: usize = 32;
-/// All secrets have one key id, because replicas of earlier versions accept no other.
+/// All secrets have one key id, because a replica of the previous release accepts no other.
 const KEY_ID: u8 = 0;
 
 /// The secret that seals, and a second one that only opens, while one replaces the other.

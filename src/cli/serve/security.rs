@@ -11,7 +11,6 @@ use super::protection::Protection;
 use super::secret::{self, Secrets};
 use crate::cli::flags::settings;
 use crate::core::messages::wire::{ClusterId, ClusterKey};
-use crate::model::types::Level;
 use crate::net::tls::{Acceptor, ClientCa, Identity};
 use crate::net::watched::{File, Watched, Watcher};
 use crate::server::api::{Gate, log_callers};
@@ -76,12 +75,7 @@ impl SecurityArguments {
     ///
     /// # Errors
     /// Names the file or the flags, and what is wrong with them.
-    pub(super) fn gate(
-        &self,
-        serves_sqs: bool,
-        is_held: bool,
-        files: &mut Watcher,
-    ) -> Result<Gate, String> {
+    pub(super) fn gate(&self, serves_sqs: bool, files: &mut Watcher) -> Result<Gate, String> {
         let asks_callers = self.tls_client_ca.is_some();
         if self.tls_optional && asks_callers && self.callers.is_none() {
             let why = "--tls-optional with --tls-client-ca needs --callers: callers without TLS have no certificate, so \
@@ -106,18 +100,7 @@ impl SecurityArguments {
             gate.client_ca = Some(files.watch(&[path], parse)?);
         }
         if let Some(path) = &self.callers {
-            let parse = move |file: &File| {
-                let roster = callers::parse(&file.bytes).map_err(|why| file.error(&why))?;
-                match roster.newer_permission().filter(|_| is_held) {
-                    // The previous release would not start with this file, and nobody would know before the rollback.
-                    Some((caller, permission)) => Err(file.error(&format!(
-                        "{caller} has the permission {permission}, which {} cannot read: remove it, or finish the upgrade by \
-                         removing --hold-upgrade",
-                        Level::PREVIOUS.release()
-                    ))),
-                    None => Ok(roster),
-                }
-            };
+            let parse = |file: &File| callers::parse(&file.bytes).map_err(|why| file.error(&why));
             gate.callers =
                 Some(files.watch_and_tell(&[path], move |read| parse(&read[0]), log_callers)?);
         }

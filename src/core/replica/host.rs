@@ -45,6 +45,11 @@ impl Replica {
         &mut self.service
     }
 
+    /// Whether new calls get the rules of the previous release, because the upgrade has not finished.
+    pub fn follows_previous_release(&self) -> bool {
+        self.service.follows_previous_release(self)
+    }
+
     /// Lets the service work while it can read the cluster.
     pub(super) fn with_service(&mut self, work: impl FnOnce(&mut Service, &Self)) {
         let mut service = self.service.0.take().expect(IN_USE);
@@ -111,12 +116,8 @@ impl Cluster for Replica {
         self.status.view().is_some_and(|view| self.log.delivered_through() >= view.start)
     }
 
-    fn levels(&self) -> impl Iterator<Item = (ReplicaId, Level)> {
+    fn levels(&self) -> impl Iterator<Item = (ReplicaId, Option<Level>)> {
         self.replicas().map(|id| (id, self.level_of(id)))
-    }
-
-    fn has_told_level(&self, id: ReplicaId) -> bool {
-        Self::has_told_level(self, id)
     }
 
     fn cannot_answer(&self, now: Instant) -> Option<(Unavailable, String)> {
@@ -145,8 +146,8 @@ impl Cluster for Replica {
         self.last_local.next()
     }
 
-    fn message_limit(&self, level: Level) -> usize {
-        Self::message_limit(self, level)
+    fn message_limit(&self) -> usize {
+        Self::message_limit(self)
     }
 
     fn waits_for_slice(&self, local: LocalSeq) -> bool {

@@ -388,11 +388,6 @@ impl Operation {
         self.change_rare(|rare| rare.terms.timing = timing);
     }
 
-    /// Takes away the terms that it can do without.
-    pub(crate) fn drop_optional_terms(&mut self) {
-        self.change_rare(|rare| (rare.terms.try_id, rare.terms.exceeds_limits) = (None, false));
-    }
-
     /// Who asked for it.
     pub(crate) fn actor(&self) -> Option<&Actor> {
         self.rare.as_ref()?.actor.as_deref()

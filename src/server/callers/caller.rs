@@ -27,8 +27,6 @@ pub(crate) struct Caller {
     pub(super) reflection: bool,
     /// In the order of [`Right::BY_NAME`].
     pub(super) grants: [Grant; 8],
-    /// A key of its section that the previous release does not know.
-    pub(super) newer_right: Option<Right>,
     /// The names in its certificates.
     pub certificates: Vec<Box<str>>,
     /// How many tokens it has.

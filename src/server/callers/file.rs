@@ -168,15 +168,12 @@ fn grant(
         return Ok(());
     }
     let mut grants = Right::BY_NAME.iter().zip(&mut caller.grants);
-    let Some((right, grant)) = grants.find(|(right, _)| right.name() == key) else {
+    let Some((_, grant)) = grants.find(|(right, _)| right.name() == key) else {
         let what = format!(
             "unknown key: expected {other_keys}, push, work, read, monitor, manage, signal, publish, subscribe, backup or admin"
         );
         return Err(Mistake { at, what });
     };
-    if matches!(right, Right::Monitor | Right::Signal) {
-        caller.newer_right = Some(*right);
-    }
     for (at, pattern) in strings(value)? {
         grant.add(pattern).map_err(|what| Mistake { at, what })?;
     }

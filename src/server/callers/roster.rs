@@ -25,12 +25,6 @@ pub(crate) struct Roster {
 }
 
 impl Roster {
-    /// A caller and a permission for which the previous release would refuse the file.
-    pub(crate) fn newer_permission(&self) -> Option<(&str, &'static str)> {
-        let mut all = self.named.iter().chain(&self.anonymous);
-        all.find_map(|caller| Some((caller.name(), caller.newer_right?.name())))
-    }
-
     /// What this file says of a caller of an earlier one.
     pub(crate) fn successor(&self, caller: &Caller) -> Option<&Arc<Caller>> {
         let Some(name) = caller.own_name() else { return self.anonymous.as_ref() };

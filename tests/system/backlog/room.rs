@@ -1,9 +1,6 @@
-//! Calls that took all replicas of release 0.4.0 down, and the ways out that docs/reference/compatibility.md gives.
-//!
-//! With `FTQ_RELEASE_0_4=PROGRAM`, that release makes the states for the ways out. Otherwise this one does, with more room.
+//! Calls that could take all replicas down, and the ways out of a state that is too full: docs/reference/compatibility.md has them.
 
 use std::ops::Range;
-use std::path::PathBuf;
 use std::time::Duration;
 
 use ftqueue::testing::proto::ft_queue_admin_client::FtQueueAdminClient;
@@ -24,10 +21,6 @@ const CLIENTS: usize = 20;
 const FAILING: usize = 17_000;
 const QUOTA: (&str, &str) = ("FTQUEUE_DISK_QUOTA", "25MB");
 const LARGER_QUOTA: (&str, &str) = ("FTQUEUE_DISK_QUOTA", "50MB");
-
-fn release_0_4() -> Option<PathBuf> {
-    std::env::var_os("FTQ_RELEASE_0_4").map(PathBuf::from)
-}
 
 fn row(number: usize) -> Vec<String> {
     (0..8).map(|place| format!("acme-{}", 8 * number + place)).collect()
@@ -237,16 +230,10 @@ async fn a_stalled_backup_ends_before_the_log_fills_the_disk() {
 async fn the_way_out_of_a_state_that_outgrew_the_memory() {
     // The replicas have the higher cap from the start, so that each run leaves the same state.
     let mut site = Site::new(&[8 * MEMORY; 3]);
-    let (program, usual) = (site.program.clone(), ("FTQUEUE_MEMORY", "64MiB"));
-    if let Some(old) = release_0_4() {
-        site.program = old;
-        site.settings.push(usual);
-    }
     site.start_all().await;
     fan_out(&site).await.unwrap();
 
-    site.program = program;
-    site.settings.push(usual);
+    site.settings.push(("FTQUEUE_MEMORY", "64MiB"));
     site.restart().await;
     assert!(site.items_memory() > MEMORY * 3 / 4);
     let drained = share(site.calls(), ROWS, |calls, rows| async move {
@@ -267,9 +254,7 @@ async fn the_way_out_of_a_state_that_outgrew_the_memory() {
 #[tokio::test]
 async fn the_way_out_of_disks_that_errors_have_filled() {
     let mut site = Site::new(&[2 * MEMORY; 3]);
-    let program = site.program.clone();
-    site.program = release_0_4().unwrap_or_else(|| program.clone());
-    site.settings.push(if release_0_4().is_some() { QUOTA } else { LARGER_QUOTA });
+    site.settings.push(LARGER_QUOTA);
     let jobs = site.start_with_jobs(FAILING, 500).await;
     let is_full = async {
         while !site.cluster.replicas.iter().all(|it| it.log().contains("the disk is full")) {
@@ -277,12 +262,10 @@ async fn the_way_out_of_disks_that_errors_have_filled() {
         }
     };
     tokio::select! {
-        failed = fail(site.calls(), FAILING) => assert_eq!(failed.is_err(), release_0_4().is_some()),
+        failed = fail(site.calls(), FAILING) => assert!(failed.is_ok()),
         () = is_full => {}
     }
 
-    site.program = program;
-    site.settings.push(LARGER_QUOTA);
     site.restart().await;
     let held = jobs.counts().await;
     assert_eq!((held.ready + held.leased + held.dead) as usize, FAILING);

@@ -164,27 +164,3 @@ async fn an_open_cluster_is_secured_without_a_failed_call() {
     assert_eq!(late.unwrap_err().reason(), "TLS_REQUIRED");
     assert_eq!(site.status(&cluster, "/security/warnings"), vec![json!([]); 3]);
 }
-
-#[tokio::test]
-async fn a_held_upgrade_takes_no_callers_file_that_the_previous_release_would_refuse() {
-    let (site, hold) = (Site::new(), [("FTQUEUE_HOLD_UPGRADE", "true")]);
-    let mut cluster = site.start(1, &hold).await;
-    let readable = site.read("callers.toml");
-    for rights in ["signal = []", "monitor = ['*']"] {
-        let file = format!("{readable}\n[callers.viewer]\n{rights}\n");
-        change(&cluster, "stays in force", || site.write("callers.toml", &file)).await;
-    }
-    let errors = || site.status(&cluster, "/security/file_errors")[0].to_string();
-    until("status shows it", || errors().contains("viewer has the permission monitor")).await;
-    cluster.replicas[0].stop().await;
-    cluster.replicas[0].start_with(&site.settings(&hold));
-    assert_eq!(cluster.replicas[0].exit_code().await, Some(2));
-
-    // Once the upgrade has finished, a hold no longer keeps the replica from starting.
-    for settings in [&[][..], &hold] {
-        cluster.replicas[0].start_with(&site.settings(settings));
-        assert!(cluster.all_serve().await);
-        assert_eq!(site.run(&cluster, "admin", &["quota", "team", "--queues", "5"]).exit, 0);
-        cluster.replicas[0].stop().await;
-    }
-}

@@ -23,10 +23,8 @@ pub(crate) trait Cluster {
     fn all_take_part(&self) -> bool;
     /// Whether it is a member, and has executed all that earlier views ordered.
     fn is_caught_up(&self) -> bool;
-    /// Each replica, with the highest level that it is known to know.
-    fn levels(&self) -> impl Iterator<Item = (ReplicaId, Level)>;
-    /// Whether a replica has told its level since it last started. Until then, it may know a higher one than it has shown.
-    fn has_told_level(&self, id: ReplicaId) -> bool;
+    /// Each replica, with the highest level that it accepts. None until it has told that since it last started.
+    fn levels(&self) -> impl Iterator<Item = (ReplicaId, Option<Level>)>;
 
     /// Why calls are refused on arrival, if they are.
     fn cannot_answer(&self, now: Instant) -> Option<(Unavailable, String)>;
@@ -41,8 +39,8 @@ pub(crate) trait Cluster {
 
     /// The number that this replica's next message gets.
     fn next_message(&self) -> LocalSeq;
-    /// How long that message can be at this level, in bytes. Only for a member.
-    fn message_limit(&self, level: Level) -> usize;
+    /// How long that message can be, in bytes. Only for a member.
+    fn message_limit(&self) -> usize;
     /// Whether a message of this replica may be waiting for a later slice. It is not lost then, and repeating it would only
     /// add work.
     fn waits_for_slice(&self, local: LocalSeq) -> bool;

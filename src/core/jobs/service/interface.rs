@@ -54,6 +54,11 @@ impl Service {
         self.calls.unsent.add_own(command);
     }
 
+    /// Whether new calls get the rules of the previous release, because the upgrade has not finished.
+    pub(crate) fn follows_previous_release(&self, cluster: &impl Cluster) -> bool {
+        self.keeps_previous_rules(cluster)
+    }
+
     /// What waits.
     pub(crate) fn pending(&self) -> Pending {
         Pending {
@@ -73,7 +78,7 @@ impl Service {
         limit: usize,
         only_short: bool,
     ) -> Bytes {
-        self.calls.pack(now, local, limit, self.state.level(), only_short).into()
+        self.calls.pack(now, local, limit, only_short).into()
     }
 
     /// Reads the message of entry `seq`, which is delivered next.
@@ -128,11 +133,7 @@ impl Service {
 
     /// A turn begins, before the ring runs.
     pub(crate) fn begin_turn(&mut self, cluster: &impl Cluster, now: Instant) {
-        // A replica that is away may be in the middle of a downgrade to the previous release.
-        if cluster.all_take_part() {
-            self.raise_level(cluster);
-        }
-        self.open_cluster(cluster, now);
+        self.advance_upgrade(cluster, now);
         self.compare(cluster, now);
         self.keep_calendar(cluster, now);
     }

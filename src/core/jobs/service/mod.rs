@@ -16,7 +16,7 @@
 //! execute   a delivered message, while it is executed
 //! calendar  due times, expiries and schedules
 //! space     memory and disk, before they run out
-//! upgrade   the level of the state; how a new cluster begins
+//! upgrade   the level of the state, and what calls wait for
 //! compare   whether the replicas have the same state
 //! freeing   the memory of deleted queues
 //! key_window  for how long idempotency keys are remembered
@@ -85,8 +85,8 @@ pub struct Service {
     voter: Voter,
     key_window: KeyWindow,
     /// The level to which this replica has asked to raise the state.
-    asked_level: Option<Level>,
-    /// Whether it has sent the level and the limit of a new cluster.
+    asked_level: Level,
+    /// Whether it has sent a level and a limit ahead of its first calls.
     has_opened: bool,
 
     refused: Refused,
@@ -122,7 +122,7 @@ impl Service {
             freeing: Freeing::default(),
             voter: Voter::default(),
             key_window: KeyWindow::default(),
-            asked_level: None,
+            asked_level: Level::default(),
             has_opened: false,
             refused: Refused::default(),
             item_events: ItemEvents::default(),

@@ -1,9 +1,10 @@
-//! Each operation has a level. Once all replicas know a higher one, the members raise the level of the state. From then on
-//! no replica of the previous release takes part. Until then, calls that need the higher level are refused.
+//! The level of the state says which release's rules it follows. Members raise it by an operation.
 //!
-//! A replica that holds the upgrade announces the level of the previous release. So one such replica keeps the way back open.
+//! Levels below [`Level::PREVIOUS`] are only replayed. A new cluster begins at the lowest, and an old directory at its own. Their
+//! calls wait until a level that is served, and a memory limit, are ahead of them in the order. A majority is enough for that.
 //!
-//! A new cluster has neither a level nor a memory limit. Its first calls wait until both are ahead of them in the order.
+//! The rise to this release's level needs all replicas, because no replica of the previous release takes part afterwards. A
+//! replica that holds the upgrade announces the previous level. So one such replica keeps the way back open.
 
 use crate::core::jobs::service::{Cluster, Service};
 use crate::core::messages::event::Unavailable;
@@ -12,57 +13,69 @@ use crate::model::operation::{InternalOp, Operation};
 use crate::model::types::{Instant, Level, ReplicaId};
 
 impl Service {
-    /// Asks to raise the level of the state, if all replicas know a higher one. That leaves before all operations that wait, so
-    /// it is in every log before those that need it.
-    pub(super) fn raise_level(&mut self, cluster: &impl Cluster) {
-        let reached = self.reached_level();
-        if reached >= self.config.level || !self.config.raises_level {
+    /// Raises the level as far as it can now. If calls wait for that, the limit follows.
+    pub(super) fn advance_upgrade(&mut self, cluster: &impl Cluster, now: Instant) {
+        if !self.config.opens_cluster {
             return;
         }
-        let of_all = self.levels(cluster).map(|(_, it)| it).fold(self.config.level, Level::min);
-        let level = if planted!(self, WidenEarly) { self.config.level } else { of_all };
-        if level > reached {
-            self.asked_level = Some(level);
+        if cluster.all_take_part() {
+            self.raise_for_all(cluster);
+        } else if self.reached_level() < Level::PREVIOUS && cluster.is_caught_up() {
+            self.raise_without_absent(cluster);
+        }
+        self.send_first_limit(cluster, now);
+    }
+
+    /// Raises the level to what all replicas have told.
+    pub(super) fn raise_for_all(&mut self, cluster: &impl Cluster) {
+        let of_all = lowest(cluster.levels());
+        self.raise_to(if planted!(self, WidenEarly) { self.config.level } else { of_all });
+    }
+
+    /// An absent replica of an old cluster may be in the middle of a rollback. A new cluster has no upgrade to undo.
+    fn raise_without_absent(&mut self, cluster: &impl Cluster) {
+        let members = cluster.members();
+        let of_heard =
+            lowest(cluster.levels().filter(|(id, told)| told.is_some() || members.contains(*id)));
+        let queues = &self.state.queues;
+        let is_new = queues.sequence() == 0 && queues.memory_limit().is_none();
+        self.raise_to(if is_new { of_heard } else { of_heard.min(Level::PREVIOUS) });
+    }
+
+    /// The rise leaves before all operations that wait, so it is in every log before those that need it.
+    fn raise_to(&mut self, level: Level) {
+        if level > self.reached_level() && level >= Level::PREVIOUS {
+            self.asked_level = level;
             self.calls.unsent.add_internal(InternalOp::Raise { level });
         }
     }
 
+    /// The level at which this replica's next operation is executed, at least.
     fn reached_level(&self) -> Level {
-        // The first call of `Queues` raises it to `V0_2` by itself.
-        self.asked_level.unwrap_or(Level::V0_2).max(self.state.level())
+        self.asked_level.max(self.state.level())
     }
 
-    /// The replicas that the level waits for, with theirs. A new cluster does not wait for one that is away and has not told its
-    /// level: a majority must serve, and there is no upgrade to undo.
-    fn levels(&self, cluster: &impl Cluster) -> impl Iterator<Item = (ReplicaId, Level)> {
-        // Until the earlier views are executed, an old cluster can look new.
-        let (is_new, members) = (self.looks_new() && cluster.is_caught_up(), cluster.members());
-        let counts = move |id, level| !is_new || members.contains(id) || level >= Level::PREVIOUS;
-        cluster.levels().filter(move |(id, level)| counts(*id, *level))
+    /// Whether the state has a level that is served.
+    pub(super) fn has_risen(&self) -> bool {
+        self.state.level() >= Level::PREVIOUS
     }
 
-    pub(super) fn looks_new(&self) -> bool {
-        let queues = &self.state.queues;
-        queues.sequence() == 0 && queues.memory_limit().is_none() && self.config.opens_cluster
-    }
-
-    /// Whether calls wait for [`Self::open_cluster`]. Without that, they would run under the memory rules of release 0.2.0.
+    /// Whether calls wait for the level and the limit.
     pub(super) fn awaits_opening(&self) -> bool {
-        self.looks_new() && !self.has_opened && self.calls.waiting() > 0
+        let is_open =
+            self.has_opened || self.has_risen() && self.state.queues.memory_limit().is_some();
+        !is_open && self.config.opens_cluster && self.calls.waiting() > 0
     }
 
-    /// Puts the level and the limit ahead of this replica's first calls, once the members have told theirs.
-    pub(super) fn open_cluster(&mut self, cluster: &impl Cluster, now: Instant) {
-        // A report of space outlives a restart of its replica, and a level does not.
-        let has_told =
-            |id| cluster.has_told_level(id) && self.known_space_report(cluster, id).is_some();
+    /// Puts the limit ahead of this replica's first calls, once the members have told their memory.
+    fn send_first_limit(&mut self, cluster: &impl Cluster, now: Instant) {
         if self.awaits_opening()
+            && self.reached_level() >= Level::PREVIOUS
             && cluster.is_caught_up()
-            && cluster.members().iter().all(has_told)
+            && cluster.members().iter().all(|id| self.known_space_report(cluster, id).is_some())
             && let Some(memory) = self.of_majority(cluster, now, |report| report.memory)
         {
-            self.raise_level(cluster);
-            if self.reached_level() >= Level::V0_3 && memory > 0 {
+            if memory > 0 {
                 self.calls.unsent.add_internal(InternalOp::Limit { memory });
             }
             self.has_opened = true;
@@ -71,10 +84,19 @@ impl Service {
 
     /// The replicas that keep the state from reaching this level.
     pub(super) fn replicas_below(&self, cluster: &impl Cluster, needed: Level) -> Vec<ReplicaId> {
-        if needed <= self.state.level() {
+        if needed <= self.reached_level() {
             return Vec::new();
         }
-        self.levels(cluster).filter(|(_, level)| *level < needed).map(|(id, _)| id).collect()
+        let is_below =
+            |told: Option<Level>| told.map_or(needed > Level::PREVIOUS, |it| it < needed);
+        cluster.levels().filter(|(_, told)| is_below(*told)).map(|(id, _)| id).collect()
+    }
+
+    /// Whether the upgrade is known to be unfinished. A replica that is behind cannot know that, and follows this release.
+    pub(super) fn keeps_previous_rules(&self, cluster: &impl Cluster) -> bool {
+        self.reached_level() == Level::PREVIOUS
+            && cluster.is_caught_up()
+            && lowest(cluster.levels()) < Level::HIGHEST
     }
 
     /// Why an operation has to wait for an upgrade, if it does.
@@ -83,7 +105,10 @@ impl Service {
         cluster: &impl Cluster,
         operation: &Operation,
     ) -> Option<(Unavailable, String)> {
-        let needed = operation.level();
+        if self.state.level() == Level::HIGHEST {
+            return None;
+        }
+        let needed = operation.level().max(Level::PREVIOUS);
         let waiting_for = self.replicas_below(cluster, needed);
         if waiting_for.is_empty() {
             return None;
@@ -91,18 +116,24 @@ impl Service {
         // A replica that is behind may not have seen yet that the level has risen.
         let is_held =
             self.config.holds_upgrade && needed > Level::PREVIOUS && cluster.is_caught_up();
+        let release = needed.release();
         let detail = if is_held {
             format!(
-                "this call needs {}, and the upgrade is held: `ftqueue status` says how to finish it",
-                needed.release()
+                "this call needs {release}, and the upgrade is held: `ftqueue status` says how to finish it"
             )
         } else {
             let names: Vec<String> = waiting_for.iter().map(|id| id.0.to_string()).collect();
             format!(
-                "this call needs all replicas to run a version that knows it, and {} did not say so yet",
+                "the upgrade to {release} must finish first: start these replicas with {release} or later, and without a hold of \
+                 that upgrade: {}",
                 names.join(", ")
             )
         };
         Some((Unavailable::UpgradeUnderWay { waiting_for, is_held }, detail))
     }
+}
+
+/// A replica that has not told its level counts with the lowest.
+fn lowest(levels: impl Iterator<Item = (ReplicaId, Option<Level>)>) -> Level {
+    levels.map(|(_, told)| told.unwrap_or_default()).min().unwrap_or_default()
 }

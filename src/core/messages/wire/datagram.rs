@@ -10,7 +10,7 @@ use super::dropped::Dropped;
 use super::encode;
 use super::limits::{MAX_CHUNKS, MIN_MAX_DATAGRAM};
 use super::seal::{MAX_DATAGRAM, Opener, Sealer, TAG_LEN};
-use crate::model::types::{Level, ReplicaId};
+use crate::model::types::ReplicaId;
 
 /// What one datagram says.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -19,8 +19,6 @@ pub struct Datagram {
     pub header: Header,
     /// The chunks, in the order in which they were packed; 1 to `MAX_CHUNKS`.
     pub chunks: Vec<Chunk>,
-    /// The level of operations that its sender knows at least, by the datagram's version.
-    pub level: Level,
 }
 
 /// Packs chunks, in order, into the fewest datagrams of at most `max_datagram` bytes and [`MAX_CHUNKS`] chunks. Without
@@ -102,5 +100,5 @@ pub fn open(
     let header =
         decoder.header(opened.sender, opened.incarnation).map_err(Dropped::MalformedBody)?;
     let chunks = decoder.chunks().map_err(Dropped::MalformedBody)?;
-    Ok(Datagram { header, chunks, level: opened.level })
+    Ok(Datagram { header, chunks })
 }

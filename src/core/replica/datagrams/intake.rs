@@ -47,8 +47,7 @@ impl Replica {
         }
         self.counters.datagrams_accepted += 1;
         self.datagrams.paths.note_arrival(sender, bytes.len());
-        self.note_level(sender, datagram.level);
-        self.warn_if_too_old(sender.id, from, &datagram.chunks);
+        self.forget_outdated_level(sender);
         self.own_disk.listen(&header, &datagram.chunks);
         self.view_attention |= self.peers.on_datagram(now, &header);
         self.judge_view(now, &header);

@@ -7,7 +7,7 @@ use crate::core::messages::event::Effect;
 use crate::core::messages::wire::{self, Chunk, Fragment, Header};
 use crate::core::replica::Replica;
 use crate::core::replica::view::{View, new_view_chunk};
-use crate::model::types::{Level, MAX_SLOTS, ReplicaId, ReplicaSet};
+use crate::model::types::{MAX_SLOTS, ReplicaId, ReplicaSet};
 
 /// How many fragments and pieces one replica is sent in a turn: its largest window.
 const MAX_BULK: usize = 1_024;
@@ -106,10 +106,6 @@ impl Replica {
             return;
         }
         let (header, size) = (self.header(), self.datagram_size(receivers.clone()));
-        // Only tests have a lower level. Those below 0.5.0 begin in version 7 if their disks are empty.
-        if self.config.level < Level::V0_5 {
-            self.datagrams.sealer.imitate_version_7(self.service.state().level() < Level::V0_3);
-        }
         for datagram in wire::pack(&mut self.datagrams.sealer, &header, &chunks, size) {
             for to in receivers.clone() {
                 self.transmit(to, &datagram, effects);

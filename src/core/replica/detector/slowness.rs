@@ -11,7 +11,7 @@ use crate::core::messages::wire::Chunk;
 use crate::core::planted::planted;
 use crate::core::replica::Replica;
 use crate::core::replica::view::View;
-use crate::model::types::{Instant, Level, MAX_SLOTS, ReplicaId, ReplicaSet};
+use crate::model::types::{Instant, MAX_SLOTS, ReplicaId, ReplicaSet};
 
 /// A replica lags if its delay is more than 1.5 times that of a majority, plus this. Less is not worth a change of view.
 const MARGIN: Duration = Duration::from_millis(4);
@@ -97,7 +97,7 @@ impl Replica {
         }
         let late = now.since(self.detector.heartbeat_due);
         let (late_ms, slow) = (u8::try_from(late.as_millis()).unwrap_or(u8::MAX), slowness.slow);
-        if (late_ms > 0 || !slow.is_empty()) && self.all_know_passive_members() {
+        if late_ms > 0 || !slow.is_empty() {
             self.outbox.for_all(Chunk::Slowness { late_ms, slow });
         }
     }
@@ -114,12 +114,6 @@ impl Replica {
         one.says = (slow, now);
     }
 
-    /// Release 0.5.0 drops a datagram that has such chunks.
-    fn all_know_passive_members(&self) -> bool {
-        self.service.state().level() >= Level::V0_6
-            || self.replicas().all(|id| self.level_of(id) >= Level::V0_6)
-    }
-
     /// Which of these members should take no turns. A majority must find a member slow, and then all must find it steady
     /// again. So members that disagree cannot undo each other's views.
     pub(in crate::core::replica) fn passive_among(
@@ -128,7 +122,7 @@ impl Replica {
         members: ReplicaSet,
         voters: ReplicaSet,
     ) -> ReplicaSet {
-        if !self.all_know_passive_members() || planted!(self, PatientWithSlow) {
+        if planted!(self, PatientWithSlow) {
             return ReplicaSet::EMPTY;
         }
         let slowness = &self.detector.slowness;

@@ -21,7 +21,7 @@ impl Replica {
     fn origin(&self) -> Cow<'_, [DiskId]> {
         let (disks, named) = (&self.own_disk.first_disks, self.configuration().first_disk);
         if self.log.delivered_view().is_of_restored_cluster() {
-            // Under 0.5.0, a disk could join it and keep the list of another start.
+            // A stored directory of such a cluster can have the list of another start.
             vec![RESTORED].into()
         } else if disks.is_empty() && named != DiskId(0) {
             vec![named].into()

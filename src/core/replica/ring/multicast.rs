@@ -20,7 +20,7 @@ impl Replica {
         if pending.bytes == 0 {
             return None;
         }
-        let limit = self.message_limit(self.service.state().level());
+        let limit = self.message_limit();
         let is_full = !only_short && pending.bytes >= limit;
         let has_short = pending.least_message.is_some_and(|least| least <= limit);
         if only_short && !has_short || !self.message_can_leave(is_full) {

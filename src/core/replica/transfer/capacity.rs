@@ -4,7 +4,7 @@ use super::window;
 use crate::core::messages::wire::{Capacity, Chunk, MAX_ASKED, fragment_size, max_payload};
 use crate::core::planted::planted;
 use crate::core::replica::Replica;
-use crate::model::types::{Instant, Level, MAX_SLOTS, Member, ReplicaId};
+use crate::model::types::{Instant, MAX_SLOTS, Member, ReplicaId};
 
 /// What each replica reported last.
 #[derive(Debug, Default)]
@@ -59,17 +59,14 @@ impl Replica {
         self.incoming_bodies.note_round_trip(from.id, self.peers.round_trip_to(from.id));
         self.note_space_report(now, from.id, Some(capacity.space));
         self.note_clock(now, from.id, capacity.clock);
-        self.note_told_level(from, capacity.level);
+        self.note_level(from, capacity.level);
         self.note_throttle(from.id, capacity.throttle);
     }
 
     /// How long this replica's next message can be, in bytes. Two windows take about two round trips on any link, so no
     /// message holds up a turn for long.
-    pub(in crate::core::replica) fn message_limit(&self, level: Level) -> usize {
+    pub(in crate::core::replica) fn message_limit(&self) -> usize {
         let (least, most) = (max_payload(self.config.max_datagram), self.config.max_message);
-        if level < Level::V0_3 {
-            return least;
-        }
         let window = self.told_by_members().map(|told| told.window).min();
         let window = window.filter(|_| !planted!(self, FixedLimit)).unwrap_or(window::MOST);
         (2 * window * fragment_size(self.config.max_datagram)).min(most).max(least)

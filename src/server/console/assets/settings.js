@@ -1,6 +1,6 @@
 // A queue's settings and annotations.
 
-import { call, hasReason } from "./api.js";
+import { call } from "./api.js";
 import { h } from "./dom.js";
 import { bytes, count, exactSpan, seconds } from "./format.js";
 import { command, facts, queueLink, section } from "./parts.js";
@@ -21,17 +21,7 @@ const ANNOTATION = 2000;
 
 /** @param {string} name */
 export async function loadSettings(name) {
-  try {
-    return (await call("GetQueue", { queue: name })).queue;
-  } catch (error) {
-    // No queue has annotations before all replicas know them, so the list has everything.
-    if (!hasReason(error, "UPGRADE_UNDER_WAY")) throw error;
-  }
-  // The queue comes first among those with its name as a prefix, except that integers come last.
-  const { queues } = await call("ListQueues", { prefix: name, pageSize: /^-?\d+$/.test(name) ? 1000 : 1 });
-  const settings = queues?.find((queue) => queue.name === name);
-  if (!settings) throw new Error("the queue is not listed");
-  return settings;
+  return (await call("GetQueue", { queue: name })).queue;
 }
 
 /** A response can have a rate for an hour only as `maxPerHour`. @param {Queues.Policy} policy @returns {Queues.Rate | undefined} */

@@ -1,6 +1,5 @@
 // What happened to one job: its push, each attempt, and its end.
 
-import { Failure } from "./api.js";
 import { h } from "./dom.js";
 import { count, counted, duration, moment } from "./format.js";
 import { reach, searchJournal } from "./journal.js";
@@ -39,18 +38,13 @@ const TONES = new Map([
  * @param {string} queue
  * @param {string} id
  */
-export async function loadStory(queue, id) {
-  /** @param {string} with_tracebacks */
-  const search = (with_tracebacks) =>
-    searchJournal(
-      { queue, id, with_tracebacks },
-      MOST_EVENTS,
-      () => true,
-      ({ kind }) => kind === "pushed",
-    );
-  const story = await search("true");
-  // A proxy can choose a replica of 0.5.0.
-  return story.error instanceof Failure && story.error.status === 400 ? search("") : story;
+export function loadStory(queue, id) {
+  return searchJournal(
+    { queue, id, with_tracebacks: "true" },
+    MOST_EVENTS,
+    () => true,
+    ({ kind }) => kind === "pushed",
+  );
 }
 
 /** The tracebacks of a job's failed attempts, the newest first. Equal ones are shown once. @param {JobEvent[]} events newest first */

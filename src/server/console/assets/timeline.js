@@ -20,8 +20,8 @@ export const NO_TIMELINE = { actions: [], losses: [] };
 /** @param {string} queue empty for all @returns {Promise<Timeline>} */
 export function readTimeline(queue) {
   return read("actions.json", { queue, limit: String(LINES) }).catch((error) => {
-    // The caller lacks the right `read`, or a proxy has chosen a replica of 0.4.0.
-    if (error instanceof Failure && [403, 404, 405].includes(error.status)) return NO_TIMELINE;
+    // The caller lacks the permission `read`.
+    if (error instanceof Failure && error.status === 403) return NO_TIMELINE;
     throw error;
   });
 }

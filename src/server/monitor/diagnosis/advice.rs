@@ -55,7 +55,7 @@ pub(crate) fn disk_advice(usage: &Usage) -> String {
     }
 }
 
-/// The prefix that holds the most of a resource. A replica of an older release reports none.
+/// The prefix that holds the most of a resource.
 pub(super) fn largest<'a>(usage: &'a Usage, name: &str) -> Option<(&'a Resource, &'a Holding)> {
     let resource = usage.resources.iter().find(|it| it.name == name)?;
     Some((resource, resource.holders.first()?))
@@ -82,7 +82,6 @@ fn of_many_queues(usage: &Usage) -> Option<String> {
     })
 }
 
-/// A replica of an older release reports no holder.
 fn of_queues(holder: Option<&Holder>, largest: Option<(&Resource, &Holding)>) -> String {
     let Some(holder) = holder else { return LOOK.to_owned() };
     let share = percent(holder.queue_bytes, holder.total_bytes).filter(|_| holder.queue_bytes > 0);

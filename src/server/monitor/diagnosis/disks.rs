@@ -25,8 +25,7 @@ pub(super) fn diagnose(answers: &[Answer]) -> impl Iterator<Item = Finding> {
 
 fn short(answers: &[Answer]) -> Option<Finding> {
     let serving = || usages(answers).filter(|(status, _)| status.serving);
-    // An older release does not say. It serves with a short disk only while the others have no room either.
-    let refuse = serving().any(|(_, it)| it.disks_refuse_pushes.unwrap_or(it.disk_is_short));
+    let refuse = serving().any(|(_, it)| it.disks_refuse_pushes());
     let mut ids = BTreeSet::new();
     for (status, usage) in serving() {
         ids.extend(usage.disk_is_short.then_some(status.replica));

@@ -1,7 +1,7 @@
 //! What is wrong with a cluster and what to do, by what its replicas report. It reads no clock and asks nobody.
 //!
 //! `ftqueue status` passes the answers of all endpoints, and the page's replica only its own. So any replica can be
-//! missing, and one of an older release leaves fields out.
+//! missing.
 //!
 //! ```text
 //! answers    what the replicas report

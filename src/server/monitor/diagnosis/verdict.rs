@@ -87,7 +87,7 @@ fn other_address(cluster: &Cluster<'_>) -> Option<String> {
     })
 }
 
-/// Two names among the replicas that are meant, with their endpoints. Releases before 0.6.0 tell no name.
+/// Two names among the replicas that are meant, with their endpoints.
 fn two_names(answers: &[Answer], is_meant: fn(&StatusResponse) -> bool) -> Option<String> {
     let told = answers.iter().filter_map(|(at, answer)| Some((at, answer.as_ref().ok()?)));
     let mut named = told.filter(|(_, it)| is_meant(it) && !it.cluster_name.is_empty());

@@ -8,7 +8,7 @@ use crate::core::jobs::service::{Cluster, Service};
 use crate::core::messages::event::{Refusal, Unavailable};
 use crate::model::operation::work::{Content, JobOp, Released, Save};
 use crate::model::operation::{Command, Operation, Timing};
-use crate::model::types::{Instant, Level};
+use crate::model::types::Instant;
 
 /// A push time that differs from the calendar by more is replaced, in milliseconds. Replacing each would copy every body.
 const MOST_OFF: u64 = 1_000;
@@ -68,7 +68,7 @@ impl Service {
     ) {
         let Command::Job(work) = &operation.command else { return };
         if work.released().is_some_and(Released::has_delay) {
-            let time = cluster.time_of_call(now).filter(|_| self.state.level() >= Level::V0_6);
+            let time = cluster.time_of_call(now);
             let surplus = operation.terms().timing.map_or(0, |it| it.surplus);
             operation.set_timing(time.map(|time| Timing { time, surplus }));
         }

@@ -1,16 +1,13 @@
 //! Which calls are refused on arrival, and what the others get before they are sent.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use crate::core::jobs::queue::Growth;
 use crate::core::jobs::service::{Cluster, Service};
 use crate::core::messages::event::{CallId, Reason, Refusal};
-use crate::model::operation::work::{
-    By, Content, ItemAction, JobOp, Released, Report, SettingSet, Traceback,
-};
+use crate::model::operation::work::{Content, JobOp, Traceback};
 use crate::model::operation::{Command, IntegerOp, Operation};
-use crate::model::types::{Instant, Level};
+use crate::model::types::Instant;
 
 /// Annotations of up to so many bytes can be set like any other setting, also while pushes are refused.
 const SHORT_TEXTS: usize = 1 << 10;
@@ -32,56 +29,11 @@ impl Service {
         mut call: Call,
     ) -> Result<Call, Refusal> {
         self.time_release(cluster, now, &mut call.operation);
-        self.strip_unknown_caller(cluster, &mut call.operation);
-        // Like a caller's name, these neither wait for an upgrade nor raise the level.
-        if self.state.level() < Level::V0_6 {
-            call.operation.drop_optional_terms();
-        }
-        self.strip_unknown_extras(cluster, &mut call);
-        self.strip_unknown_details(cluster, &mut call.operation);
         if let Some(refusal) = self.refusal_of(cluster, now, &call) {
             return Err(refusal);
         }
         self.stamp(cluster, now, &mut call.operation)?;
         Ok(call)
-    }
-
-    /// A caller's name is only for the record. So no call waits for an upgrade because of it. Nor does it raise the level of an
-    /// old cluster: a replica that is away may be in the middle of a downgrade.
-    fn strip_unknown_caller(&self, cluster: &impl Cluster, operation: &mut Operation) {
-        if self.state.level() < Level::V0_6
-            && operation.has_caller_of_0_6()
-            && (!self.looks_new() || self.awaits_upgrade(cluster, operation).is_some())
-        {
-            operation.set_sender(None);
-            operation.set_actor(None);
-        }
-    }
-
-    /// Until all replicas know the extras of a receive, a receive goes without them, so that workers go on during an upgrade. Its answer shows
-    /// that the acks are still to do, and comes at once: their leases run meanwhile.
-    pub(in crate::core::jobs::service) fn strip_unknown_extras(
-        &self,
-        cluster: &impl Cluster,
-        call: &mut Call,
-    ) {
-        if self.awaits_upgrade(cluster, &call.operation).is_some()
-            && let Command::Job(work) = &mut call.operation.command
-            && let JobOp::Receive { extras, .. } = Arc::make_mut(work)
-            && !std::mem::take(extras).acks.is_empty()
-        {
-            call.wait_until = None;
-        }
-    }
-
-    /// Until all replicas know them, a call goes without the details that it can do without. So workers and operators go on during an upgrade.
-    fn strip_unknown_details(&self, cluster: &impl Cluster, operation: &mut Operation) {
-        let is_unknown = |operation: &Operation| self.awaits_upgrade(cluster, operation).is_some();
-        for strip in [without_details_of_0_6, without_details_of_0_5] {
-            if is_unknown(operation) {
-                strip(operation);
-            }
-        }
     }
 
     fn refusal_of(&mut self, cluster: &impl Cluster, now: Instant, call: &Call) -> Option<Refusal> {
@@ -184,70 +136,6 @@ impl Service {
         let is_first = matches!(self.growth_by(operation), Some(Growth::First(_)));
         let space = self.space_for_pushes(cluster) / if is_first { 2 } else { 1 };
         Some(space).filter(|space| open > 0 && open + more > *space)
-    }
-}
-
-fn without_details_of_0_6(operation: &mut Operation) {
-    let Command::Job(work) = &mut operation.command else { return };
-    let strip = |item: &mut Content| {
-        if let Some(without) = item.without_options_of_0_6() {
-            *item = without;
-        }
-    };
-    let work = Arc::make_mut(work);
-    work.change_items(strip);
-    match work {
-        JobOp::SetSchedule { schedule, .. } => strip(&mut schedule.item),
-        JobOp::GetItem { by, .. } => {
-            if let By::ScopedKey { key, .. } = by {
-                *by = By::Key(std::mem::take(key));
-            }
-        }
-        JobOp::Release { as_what, .. }
-        | JobOp::ById { report: Report::Release(as_what, _), .. } => {
-            if let Released::NotBegun(delay) = *as_what {
-                *as_what = Released::Untried(delay);
-            }
-        }
-        JobOp::GetKey { scope, .. } | JobOp::FreeKey { scope, .. } => *scope = None,
-        JobOp::Save(save) => save.finished_step = false,
-        JobOp::Move { is_trusted, .. } => *is_trusted = true,
-        // No task has a handler yet, and no queue the new settings. So turning them off is needless.
-        JobOp::Change { action: action @ ItemAction::CancelQuietly, .. } => {
-            *action = ItemAction::Cancel
-        }
-        JobOp::Set { changes, texts, .. } => {
-            changes.exempt_wakes.take_if(|is_on| !*is_on);
-            changes.private_results.take_if(|is_on| !*is_on);
-            changes.keep_arguments.take_if(|is_on| !*is_on);
-            changes.trusts_dead_queue = None;
-            texts.on_failure.retain(|_, is_on| *is_on);
-            changes.caps_attempts = None;
-            texts.task_attempts.retain(|_, most| *most > 0);
-            texts.clear = SettingSet::default();
-        }
-        _ => {}
-    }
-}
-
-/// A directory of release 0.4.0 is served as it is until all its replicas have started with this release.
-fn without_details_of_0_5(operation: &mut Operation) {
-    operation.set_actor(None);
-    let Command::Job(work) = &mut operation.command else { return };
-    match Arc::make_mut(work) {
-        JobOp::Release { as_what, .. }
-        | JobOp::ById { report: Report::Release(as_what, _), .. } => {
-            if let Released::Snoozed(delay) = *as_what {
-                *as_what = Released::Untried(delay);
-            }
-        }
-        JobOp::Set { changes, texts, .. } => {
-            changes.max_age.take_if(|seconds| *seconds == 0);
-            changes.max_idle.take_if(|seconds| *seconds == 0);
-            changes.key_window.take_if(|seconds| *seconds == 0);
-            texts.dead_queue.take_if(|name| name.is_empty());
-        }
-        _ => {}
     }
 }
 

@@ -24,8 +24,8 @@ impl Service {
         if let Some(until) = wait_until {
             self.may_wait(id, &operation, until);
         }
-        if operation.level() > self.state.queues.level().max(Level::V0_2) {
-            self.raise_level(cluster);
+        if operation.level() > self.state.level().max(Level::PREVIOUS) {
+            self.raise_for_all(cluster);
         }
         self.calls.begin(now, id, push_bytes(&operation), deadline);
         if self.park_untried(now, id, &operation) {
@@ -227,10 +227,9 @@ impl Calls {
         now: Instant,
         local: LocalSeq,
         limit: usize,
-        level: Level,
         only_short: bool,
     ) -> Vec<u8> {
-        let Packed { mut payload, calls, .. } = self.unsent.pack(limit, level, only_short);
+        let Packed { mut payload, calls, .. } = self.unsent.pack(limit, only_short);
         // The log counts its memory by lengths.
         payload.shrink_to_fit();
         self.drain.note_sent(payload.len());

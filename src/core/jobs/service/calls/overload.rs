@@ -51,9 +51,7 @@ impl Service {
         now: Instant,
         effects: &mut Vec<Effect>,
     ) {
-        if cluster.rank().is_none()
-            || self.calls.unsent.bytes() <= cluster.message_limit(self.state.level())
-        {
+        if cluster.rank().is_none() || self.calls.unsent.bytes() <= cluster.message_limit() {
             return self.calls.drain.begin_again(now);
         }
         let rate = self.calls.drain.measure(now);

@@ -6,13 +6,9 @@ use super::admit::Call;
 use crate::core::config::{Config, UNSENT_BYTES};
 use crate::core::jobs::service::{Cluster, Service};
 use crate::core::messages::event::{CallId, Effect, Refusal, Unavailable};
-use crate::model::operation::work::limits::{MAX_DELAY, MAX_IDS};
-use crate::model::operation::work::{
-    Content, JobOp, ReceiveExtras, Released, Report, Save, SettingChanges,
-};
-use crate::model::operation::{
-    Actor, Command, IntegerOp, InternalOp, Operation, Sender, decode_operations,
-};
+use crate::model::operation::work::limits::MAX_IDS;
+use crate::model::operation::work::{Content, JobOp, Released, SettingChanges};
+use crate::model::operation::{Command, IntegerOp, InternalOp, Operation, decode_operations};
 use crate::model::types::{
     Incarnation, Instant, Level, LocalSeq, Member, Quorum, ReplicaId, ReplicaSet,
 };
@@ -20,10 +16,10 @@ use crate::model::types::{
 const START: Instant = Instant(1);
 const ME: Member = Member { id: ReplicaId(0), incarnation: Incarnation(7) };
 
-/// One member that knows this level, in a view that works. Another replica is away, and has told no level.
-struct Alone(Level);
+/// One member, in a view that works. Another replica is away, and may have told its level.
+struct Alone(Option<Level>);
 
-const ALONE: &Alone = &Alone(Level::HIGHEST);
+const ALONE: &Alone = &Alone(None);
 
 impl Cluster for Alone {
     fn rank(&self) -> Option<usize> {
@@ -48,16 +44,13 @@ impl Cluster for Alone {
         ReplicaSet::EMPTY
     }
     fn all_take_part(&self) -> bool {
-        true
+        false
     }
     fn is_caught_up(&self) -> bool {
         true
     }
-    fn levels(&self) -> impl Iterator<Item = (ReplicaId, Level)> {
-        [(ME.id, self.0), (ReplicaId(1), Level::V0_1)].into_iter()
-    }
-    fn has_told_level(&self, id: ReplicaId) -> bool {
-        id == ME.id
+    fn levels(&self) -> impl Iterator<Item = (ReplicaId, Option<Level>)> {
+        [(ME.id, Some(Level::HIGHEST)), (ReplicaId(1), self.0)].into_iter()
     }
     fn cannot_answer(&self, _: Instant) -> Option<(Unavailable, String)> {
         None
@@ -77,7 +70,7 @@ impl Cluster for Alone {
     fn next_message(&self) -> LocalSeq {
         LocalSeq(1)
     }
-    fn message_limit(&self, _: Level) -> usize {
+    fn message_limit(&self) -> usize {
         1_000
     }
     fn waits_for_slice(&self, _: LocalSeq) -> bool {
@@ -110,7 +103,7 @@ fn push() -> Operation {
 fn internal(service: &mut Service) -> Vec<InternalOp> {
     let mut payload = Vec::new();
     if service.calls.unsent.least_message().is_some() {
-        payload = service.calls.pack(START, LocalSeq(1), usize::MAX, Level::V0_3, false);
+        payload = service.calls.pack(START, LocalSeq(1), usize::MAX, false);
     }
     let operations = decode_operations(&payload).expect("replicas read what replicas write");
     let internal = |operation: Operation| match operation.command {
@@ -120,29 +113,69 @@ fn internal(service: &mut Service) -> Vec<InternalOp> {
     operations.into_iter().map(internal).collect()
 }
 
-#[test]
-fn the_first_call_of_a_new_cluster_follows_its_level_and_its_limit() {
+/// What leaves for a first push, after these operations were executed. None if the push is refused for an upgrade.
+fn sent_for_push(executed: &[Operation], cluster: &Alone) -> Option<Vec<Command>> {
     let (mut service, deadline) = (service(), START + Duration::from_secs(1));
-    let call = Call { id: CallId(1), operation: push(), deadline, wait_until: None };
-    service.call(ALONE, START, call, &mut Vec::new());
+    executed.iter().for_each(|it| drop(service.state.queues.deliver(ME, it)));
+    let (call, mut effects) =
+        (Call { id: CallId(1), operation: push(), deadline, wait_until: None }, Vec::new());
+    service.call(cluster, START, call, &mut effects);
     assert_eq!(service.pending().bytes, 0, "nothing leaves yet");
-    service.begin_turn(ALONE, START);
-    assert_ne!(service.pending().bytes, 0);
+    service.begin_turn(cluster, START);
+    if let [Effect::Answer { result: Err(Refusal::Unavailable { reason, .. }), .. }] = &effects[..]
+    {
+        let waiting_for = vec![ReplicaId(1)];
+        assert_eq!(*reason, Unavailable::UpgradeUnderWay { waiting_for, is_held: false });
+        assert_eq!(service.pending().bytes, 0, "the level stays");
+        return None;
+    }
     let sent = decode_operations(&service.pack(START, LocalSeq(1), 1_000, false)).unwrap();
-    let expected = [
-        InternalOp::Raise { level: Level::HIGHEST }.into(),
-        InternalOp::Limit { memory: service.config.memory }.into(),
-        push().command,
-    ];
-    assert_eq!(Vec::from_iter(sent.into_iter().map(|it| it.command)), expected);
+    Some(sent.into_iter().map(|it| it.command).collect())
+}
+
+fn opening(level: Level) -> Option<Vec<Command>> {
+    let limit = InternalOp::Limit { memory: service().config.memory };
+    Some(vec![InternalOp::Raise { level }.into(), limit.into(), push().command])
+}
+
+fn raise(level: Level) -> Operation {
+    Operation::new(InternalOp::Raise { level }, None)
 }
 
 #[test]
-fn a_cluster_that_has_had_a_call_waits_for_the_level_of_a_replica_that_is_away() {
-    let mut service = service();
-    service.state.queues.deliver(ME, &push());
-    service.raise_level(ALONE);
-    assert!(!service.calls.unsent.has_internal());
+fn the_first_call_of_a_new_cluster_follows_its_level_and_its_limit() {
+    assert_eq!(sent_for_push(&[], ALONE), opening(Level::HIGHEST));
+    assert_eq!(sent_for_push(&[], &Alone(Some(Level::PREVIOUS))), opening(Level::PREVIOUS));
+}
+
+#[test]
+fn a_majority_raises_an_old_state_only_to_the_previous_level() {
+    for old in [vec![push()], vec![raise(Level::V0_5), push()]] {
+        for cluster in [ALONE, &Alone(Some(Level::HIGHEST))] {
+            assert_eq!(sent_for_push(&old, cluster), opening(Level::PREVIOUS));
+        }
+    }
+}
+
+#[test]
+fn no_rise_passes_a_replica_that_holds_an_earlier_upgrade() {
+    assert_eq!(sent_for_push(&[raise(Level::V0_5), push()], &Alone(Some(Level::V0_5))), None);
+}
+
+#[test]
+fn the_previous_rules_hold_until_all_replicas_have_told_a_higher_level() {
+    for (level, told, expected) in [
+        (Level::PREVIOUS, None, true),
+        (Level::PREVIOUS, Some(Level::PREVIOUS), true),
+        (Level::PREVIOUS, Some(Level::HIGHEST), false),
+        (Level::HIGHEST, None, false),
+    ] {
+        let mut service = service();
+        service.state.queues.deliver(ME, &raise(level));
+        service.begin_turn(&Alone(told), START);
+        assert_eq!(service.follows_previous_release(&Alone(told)), expected, "{level:?} {told:?}");
+        assert!(!service.calls.unsent.has_internal(), "one replica is away");
+    }
 }
 
 /// An operation with more leases would be unreadable.
@@ -203,155 +236,15 @@ fn long_pushes_that_wait_refuse_only_pushes() {
 }
 
 #[test]
-fn during_an_upgrade_a_receive_goes_without_extras() {
-    for (acks, waits) in [(&[][..], true), (&[1], false)] {
-        let extras =
-            ReceiveExtras { acks: acks.to_vec(), worker: Some("w".into()), ..Default::default() };
-        let receive = JobOp::Receive { queues: vec!["mail".into()], most: 1, lease: None, extras };
-        let (id, operation) = (CallId(1), Operation::new(receive, None));
-        let mut call = Call { id, operation, deadline: Instant(9), wait_until: Some(Instant(8)) };
-        service().strip_unknown_extras(&Alone(Level::V0_2), &mut call);
-        assert_eq!(call.operation.level(), Level::V0_2);
-        assert_eq!(call.wait_until.is_some(), waits);
-    }
-}
-
-#[test]
-fn during_an_upgrade_a_snooze_goes_as_untried_and_a_long_delay_is_refused() {
-    use Released::{Failed, Snoozed, Untried};
-    let forms: [fn(Released) -> JobOp; 2] = [
-        |as_what| JobOp::Release { leases: vec![1], as_what, error: "".into() },
-        |as_what| JobOp::ById {
-            queue: "mail".into(),
-            ids: vec![1],
-            report: Report::Release(as_what, "".into()),
-        },
-    ];
-    let admitted = |level, operation| {
-        let call = Call { id: CallId(1), operation, deadline: Instant(9), wait_until: None };
-        match service().admit(&Alone(level), START, call) {
-            Ok(call) => Some(call.operation),
-            Err(Refusal::Unavailable { reason: Unavailable::UpgradeUnderWay { .. }, .. }) => None,
-            Err(other) => panic!("{other:?}"),
-        }
-    };
-    for form in forms {
-        let operation = |as_what| Operation::new(form(as_what), None);
-        for (asked, meanwhile) in [
-            (Snoozed(MAX_DELAY), Some(Untried(MAX_DELAY))),
-            (Failed(Some(MAX_DELAY)), Some(Failed(Some(MAX_DELAY)))),
-            (Snoozed(MAX_DELAY + 1), None),
-            (Untried(MAX_DELAY + 1), None),
-            (Failed(Some(MAX_DELAY + 1)), None),
-        ] {
-            assert_eq!(admitted(Level::V0_4, operation(asked)), meanwhile.map(operation));
-            assert_eq!(admitted(Level::V0_5, operation(asked)), Some(operation(asked)));
-        }
-    }
-}
-
-#[test]
-fn during_an_upgrade_a_call_goes_without_its_actor() {
-    let commands: [Command; 2] =
-        [JobOp::Delete { queue: "mail".into() }.into(), IntegerOp::Destroy { queue: 1 }.into()];
-    for plain in commands.map(|command| Operation::new(command, None)) {
-        let mut asked = plain.clone();
-        asked.set_actor(Some(Actor::default()));
-        for (level, expected) in [(Level::V0_4, &plain), (Level::V0_5, &asked)] {
-            let call = Call {
-                id: CallId(1),
-                operation: asked.clone(),
-                deadline: Instant(9),
-                wait_until: None,
-            };
-            assert_eq!(service().admit(&Alone(level), START, call).unwrap().operation, *expected);
-        }
-    }
-}
-
-#[test]
-fn below_level_5_a_call_goes_without_a_caller_that_older_replicas_cannot_read() {
-    let mut sent = push();
-    sent.set_sender(Sender::new("web"));
-    let unschedule = JobOp::DeleteSchedule { queue: "mail".into(), name: "nightly".into() };
-    let mut unschedule = Operation::new(unschedule, None);
-    unschedule.set_actor(Some(Actor::default()));
-    for asked in [sent, unschedule] {
-        let plain = Operation::new(asked.command.clone(), None);
-        // The level of the state, unless the cluster is new; and that of the replica.
-        for (reached, known, expected) in [
-            (None, Level::V0_5, &plain),
-            (None, Level::V0_6, &asked),
-            (Some(Level::V0_5), Level::V0_6, &plain),
-            (Some(Level::V0_6), Level::V0_6, &asked),
-        ] {
-            let mut service = service();
-            if let Some(level) = reached {
-                let raise = Operation::new(InternalOp::Raise { level }, None);
-                service.state.queues.deliver(ME, &raise);
-                service.state.queues.deliver(ME, &push());
-            }
-            let operation = asked.clone();
-            let call = Call { id: CallId(1), operation, deadline: Instant(9), wait_until: None };
-            assert_eq!(service.admit(&Alone(known), START, call).unwrap().operation, *expected);
-        }
-    }
-}
-
-#[test]
-fn during_an_upgrade_a_save_is_refused() {
-    let admitted = |level| {
-        let operation = Operation::new(JobOp::Save(Save::default()), None);
-        let call = Call { id: CallId(1), operation, deadline: Instant(9), wait_until: None };
-        service().admit(&Alone(level), START, call)
-    };
-    assert!(matches!(
-        admitted(Level::V0_4),
-        Err(Refusal::Unavailable { reason: Unavailable::UpgradeUnderWay { .. }, .. })
-    ));
-    assert!(admitted(Level::V0_5).is_ok());
-}
-
-#[test]
-fn during_an_upgrade_a_job_goes_without_its_scope_and_its_age_but_an_interval_is_refused() {
-    use crate::model::operation::work::{By, Content, ItemOptions, Schedule};
-    let admitted = |level, work: JobOp| {
-        let operation = Operation::new(work, None);
-        let call = Call { id: CallId(1), operation, deadline: Instant(9), wait_until: None };
-        service().admit(&Alone(level), START, call).map(|call| call.operation.command)
-    };
-    let old = ItemOptions { key: Some("k".into()), ..Default::default() };
-    let new = ItemOptions { key_scope: Some("s".into()), max_age: Some(1_000), ..old.clone() };
-    let item = |options| Content::with_options(1, options, vec![("task", "t")], b"job");
-    let push = |options| JobOp::Push { queue: "q".into(), items: vec![item(options)] };
-    let get = |by| JobOp::GetItem { queue: "q".into(), by };
-    let scoped = By::ScopedKey { key: "k".into(), scope: "s".into() };
-    for (asked, meanwhile) in [(push(&new), push(&old)), (get(scoped), get(By::Key("k".into())))] {
-        assert_eq!(admitted(Level::V0_5, asked.clone()).ok(), Some(meanwhile.into()));
-        assert_eq!(admitted(Level::V0_6, asked.clone()).ok(), Some(asked.into()));
-    }
-
-    let [name, cron, zone] = ["s", "@every 10s", "UTC"].map(Into::into);
-    let (next, skips) = Default::default();
-    let schedule = Schedule { name, cron, zone, item: item(&old), next, last: 0, skips };
-    let set = JobOp::SetSchedule { queue: "q".into(), schedule };
-    let refusal = |level| format!("{:?}", admitted(level, set.clone()).unwrap_err());
-    assert!(refusal(Level::V0_5).contains("UpgradeUnderWay"));
-    assert!(refusal(Level::V0_6).contains("run NTP"), "this cluster's clocks differ");
-}
-
-#[test]
 fn a_release_goes_by_ticks_while_the_clocks_differ() {
     use crate::model::operation::Timing;
     let release =
         JobOp::Release { leases: vec![1], as_what: Released::Snoozed(1), error: "".into() };
     let (by_ticks, mut service) = (Operation::new(release, None), service());
-    let raise = InternalOp::Raise { level: Level::V0_6 };
-    service.state.queues.deliver(service.me, &Operation::new(raise, None));
     let mut operation = by_ticks.clone();
     operation.set_timing(Some(Timing { time: 0, surplus: 800 }));
     let call = Call { id: CallId(1), operation, deadline: Instant(9), wait_until: None };
-    let admitted = service.admit(&Alone(Level::V0_6), START, call);
+    let admitted = service.admit(ALONE, START, call);
     assert_eq!(admitted.ok().map(|call| call.operation), Some(by_ticks));
 }
 
@@ -378,8 +271,7 @@ fn no_refill_is_sent_for_a_slot_that_a_change_of_the_rate_has_discarded() {
     let receive = Operation::new(JobOp::Receive { queues, most: 1, lease: None, extras }, None);
     for (rates, expected) in cases {
         let mut service = service();
-        let raise = Operation::new(InternalOp::Raise { level: Level::HIGHEST }, None);
-        let first = [raise, push(), push(), set(&rates[0]), receive.clone()];
+        let first = [raise(Level::HIGHEST), push(), push(), set(&rates[0]), receive.clone()];
         for operation in
             first.into_iter().chain(rates[1..].iter().map(set)).chain([receive.clone()])
         {

@@ -8,7 +8,6 @@ use bytes::Bytes;
 use super::uploads::Upload;
 use crate::core::messages::event::CallId;
 use crate::model::operation::{Command, InternalOp, Operation, decode_operations};
-use crate::model::types::Level;
 
 /// Lengths are compared in steps of this many bytes. An operation below one step is short.
 const STEP: usize = 1 << 10;
@@ -57,8 +56,6 @@ impl Waiting {
 
 /// A message that is being packed.
 pub(super) struct Packed {
-    /// The level that its operations can use.
-    level: Level,
     pub(super) payload: Vec<u8>,
     /// For each operation, its call, if it has one.
     pub(super) calls: Vec<Option<CallId>>,
@@ -233,10 +230,9 @@ impl Unsent {
 
     /// Takes the operations of a message of at most `limit` bytes. Half of it goes to the shortest, so that they never wait
     /// behind megabytes. The rest goes to the oldest, so that none waits for ever.
-    pub(super) fn pack(&mut self, limit: usize, level: Level, only_short: bool) -> Packed {
+    pub(super) fn pack(&mut self, limit: usize, only_short: bool) -> Packed {
         let capacity = if only_short { 0 } else { limit.min(self.bytes()) };
-        let mut message =
-            Packed { level, payload: Vec::with_capacity(capacity), calls: Vec::new() };
+        let mut message = Packed { payload: Vec::with_capacity(capacity), calls: Vec::new() };
         while let Some(next) = self.internal.front()
             && (message.payload.len() + next.len() <= limit || message.calls.is_empty())
         {
@@ -314,7 +310,7 @@ impl Unsent {
         if upload.pack_piece(limit, &mut message.payload) {
             message.calls.push(None);
         }
-        if upload.pack_end(limit, message.level, &mut message.payload) {
+        if upload.pack_end(limit, &mut message.payload) {
             message.calls.push(Some(upload.call));
             self.uploaded.insert(upload.call, upload.operation.clone());
             self.upload = None;
@@ -351,7 +347,7 @@ mod tests {
 
     /// The calls that end in the next message.
     fn next(unsent: &mut Unsent, only_short: bool) -> Vec<u64> {
-        let message = unsent.pack(LIMIT, Level::V0_3, only_short);
+        let message = unsent.pack(LIMIT, only_short);
         assert!((1..=LIMIT).contains(&message.payload.len()));
         message.calls.into_iter().flatten().map(|call| call.0).collect()
     }

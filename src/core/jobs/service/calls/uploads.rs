@@ -46,11 +46,12 @@ impl Upload {
     }
 
     /// Appends the end, if all pieces have left and it fits. Returns whether it did.
-    pub(super) fn pack_end(&self, limit: usize, level: Level, payload: &mut Vec<u8>) -> bool {
+    pub(super) fn pack_end(&self, limit: usize, payload: &mut Vec<u8>) -> bool {
         if self.sent < self.operation.len() || payload.len() + InternalOp::WHOLE_LEN > limit {
             return false;
         }
-        let (length, check) = (self.operation.len() as u64, check_of(&self.operation, level));
+        let (length, check) =
+            (self.operation.len() as u64, check_of(&self.operation, Level::HIGHEST));
         Operation::new(InternalOp::Whole { upload: self.number, length, check }, None)
             .encode(payload);
         true

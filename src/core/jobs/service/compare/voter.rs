@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::core::jobs::queue::Queues;
 use crate::core::jobs::service::{Cluster, Service};
 use crate::model::operation::{Ballot, Compare, CompareStep, InternalOp, Scope};
-use crate::model::types::{Instant, Level};
+use crate::model::types::Instant;
 
 /// An image of the state that waits to be hashed.
 #[derive(Debug)]
@@ -88,8 +88,8 @@ impl Service {
             Some("it runs with --no-compare")
         } else if cluster.quorum().voters.len() < 2 {
             Some("it is the only replica")
-        } else if self.state.level() < Level::V0_5 {
-            Some("not all replicas have joined with 0.5.0 or later yet")
+        } else if !self.has_risen() {
+            Some("the cluster does not serve yet")
         } else {
             None
         }

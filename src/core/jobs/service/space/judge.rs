@@ -9,7 +9,7 @@ use crate::core::messages::event::{Reason, Refusal, Space};
 use crate::core::messages::wire::SpaceReport;
 use crate::core::planted::planted;
 use crate::model::operation::InternalOp;
-use crate::model::types::{Instant, Level, ReplicaId, ReplicaSet};
+use crate::model::types::{Instant, ReplicaId, ReplicaSet};
 
 /// How soon a limit is sent again: it can get lost with a view.
 const LIMIT_INTERVAL: Duration = Duration::from_secs(1);
@@ -31,7 +31,7 @@ impl Service {
             bodies: self.state.queues.bodies().bytes(),
             is_short: self.disk_is_short(cluster),
             is_tight: self.disk_is_tight(cluster),
-            disk_limit: self.own_disk_limit(cluster),
+            disk_limit: self.own_disk_limit(),
         }
     }
 
@@ -107,7 +107,7 @@ impl Service {
             .then(|| Refusal::DisksShort { replicas: short.iter().collect() })
     }
 
-    /// None for a replica that has told nothing, such as one of the release before.
+    /// None for a replica that has told nothing.
     pub(in crate::core::jobs::service) fn known_space_report(
         &self,
         cluster: &impl Cluster,
@@ -179,12 +179,7 @@ impl Service {
         cluster: &impl Cluster,
         now: Instant,
     ) {
-        // With a limit, a cluster no longer looks new, and its first calls would not wait for the level.
-        let needed = if self.looks_new() { Level::PREVIOUS } else { Level::V0_3 };
-        if cluster.rank() != Some(0)
-            || self.state.queues.level() < needed
-            || now < self.space_usage.next_limit
-        {
+        if cluster.rank() != Some(0) || !self.has_risen() || now < self.space_usage.next_limit {
             return;
         }
         if let Some(memory) = self.of_majority(cluster, now, |it| it.memory).filter(|it| *it > 0)

@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::core::jobs::service::{Cluster, Service};
 use crate::core::messages::event::{Refusal, Space};
 use crate::model::operation::{InternalOp, Operation};
-use crate::model::types::{Instant, Level};
+use crate::model::types::Instant;
 
 /// The least time between two changes of the limit.
 const INTERVAL: Duration = Duration::from_millis(100);
@@ -55,8 +55,6 @@ impl Service {
     /// The next snapshot must fit beside the log's files. Two later ones must fit in their place.
     fn reserve_for(&self, next: u64, later: u64) -> u64 {
         let Some(Space { size, log, unfinished, .. }) = self.space_usage.space else { return 0 };
-        // An upgraded replica must not step aside for a rule that the others do not have yet.
-        let later = if self.state.queues.level() < Level::V0_5 { 0 } else { later };
         // Bodies can go to a file while a snapshot in progress holds them too. Its end frees that space, so they count once.
         let for_log = self.log_reserve(size);
         let doubled = self.config.body_file_bytes().min(for_log / 3);
@@ -69,15 +67,12 @@ impl Service {
     }
 
     /// The M for which this disk holds two snapshots, if that is less than the agreed memory.
-    pub(super) fn own_disk_limit(&self, cluster: &impl Cluster) -> Option<u64> {
+    pub(super) fn own_disk_limit(&self) -> Option<u64> {
         let (Space { size, free, log, .. }, queues) = (self.space_usage.space?, &self.state.queues);
         let (for_log, memory) = (self.log_reserve(size) / 2, queues.memory_limit()?);
         let room = free.saturating_add(log).saturating_sub(for_log);
         let limit = queues.limit_for(room / 2).max(LEAST_LIMIT).max(for_log / 2);
-        // Release 0.4.0 cannot read a report that has it, and must still learn that it is too old.
-        let is_known =
-            || queues.level() >= Level::V0_5 && cluster.levels().all(|(_, it)| it != Level::V0_4);
-        (limit < memory && is_known()).then_some(limit)
+        (limit < memory).then_some(limit)
     }
 
     /// The first member keeps the state's disk limit a little below what a majority of the voters has room for.
@@ -87,7 +82,7 @@ impl Service {
         now: Instant,
     ) {
         if cluster.rank() != Some(0)
-            || self.state.queues.level() < Level::V0_5
+            || !self.has_risen()
             || now < self.space_usage.next_disk_limit
             || self.calls.unsent.has_internal()
         {

@@ -46,12 +46,10 @@ use window::{Seen, Window};
 
 use super::dropped::{Dropped, Rival};
 use crate::model::codec::{Malformed, Reader, Writer};
-use crate::model::types::{Incarnation, Level, MAX_SLOTS, Member, ReplicaId};
+use crate::model::types::{Incarnation, MAX_SLOTS, Member, ReplicaId};
 
-/// The version of the datagram format that is sent.
+/// The version of the datagram format.
 const VERSION: u8 = 8;
-/// It is opened too, because a replica of 0.4.0 with an empty disk begins in it. It only has fewer kinds of chunks.
-const VERSION_7: u8 = 7;
 /// The version byte of a notice (see `notice.rs`).
 pub(super) const NOTICE: u8 = 0x86;
 
@@ -236,11 +234,6 @@ impl Sealer {
         self.prefix.incarnation
     }
 
-    /// For tests: whether further datagrams have version 7.
-    pub(crate) fn imitate_version_7(&mut self, imitates: bool) {
-        self.prefix.version = if imitates { VERSION_7 } else { VERSION };
-    }
-
     /// How many datagrams it has sealed.
     pub fn sealed(&self) -> u64 {
         self.prefix.counter
@@ -294,8 +287,6 @@ pub struct Opened {
     pub sender: ReplicaId,
     /// The sender's incarnation.
     pub incarnation: Incarnation,
-    /// The level of operations that its sender knows at least, by the datagram's version.
-    pub level: Level,
     /// What was sealed.
     pub body: Bytes,
 }
@@ -395,7 +386,7 @@ impl Opener {
     ) -> Result<Opened, Dropped> {
         let (prefix, sealed) = split(datagram).map_err(Dropped::Malformed)?;
         let fields = Prefix::decode(prefix).map_err(Dropped::Malformed)?;
-        self.check_address(&fields, &[VERSION, VERSION_7], self.replicas)?;
+        self.check_address(&fields, VERSION, self.replicas)?;
         let peer = self.peers.get_mut(fields.sender.index()).ok_or(Dropped::UnknownSender)?;
         if let Some(peer) = peer {
             match peer.check_unseen(&fields) {
@@ -433,15 +424,14 @@ impl Opener {
         if let Some(key) = new_key {
             peer.keep_key(&fields, key);
         }
-        let level = if fields.version == VERSION { Level::V0_3 } else { Level::V0_2 };
-        Ok(Opened { sender, incarnation, level, body })
+        Ok(Opened { sender, incarnation, body })
     }
 
     /// Opens a notice. That changes nothing that is known about its sender, so a replayed notice opens again.
     pub(super) fn open_notice(&self, datagram: &[u8]) -> Result<OpenedNotice, Dropped> {
         let (prefix, sealed) = split(datagram).map_err(Dropped::Malformed)?;
         let fields = Prefix::decode(prefix).map_err(Dropped::Malformed)?;
-        self.check_address(&fields, &[NOTICE], MAX_SLOTS)?;
+        self.check_address(&fields, NOTICE, MAX_SLOTS)?;
         let Prefix { sender, incarnation, counter: number, .. } = fields;
         let (body, _) = self.cluster_key.decrypt(&fields, prefix, sealed)?;
         Ok(OpenedNotice { sender, incarnation, number, body })
@@ -472,15 +462,10 @@ impl Opener {
         }
     }
 
-    /// Checks that the prefix, which is not authenticated yet, has a known version and names another replica of this
+    /// Checks that the prefix, which is not authenticated yet, has this version and names another replica of this
     /// cluster.
-    fn check_address(
-        &self,
-        prefix: &Prefix,
-        versions: &[u8],
-        replicas: usize,
-    ) -> Result<(), Dropped> {
-        if !versions.contains(&prefix.version) {
+    fn check_address(&self, prefix: &Prefix, version: u8, replicas: usize) -> Result<(), Dropped> {
+        if prefix.version != version {
             Err(Dropped::UnknownVersion)
         } else if prefix.cluster != self.cluster_key.cluster {
             Err(Dropped::ForeignCluster)

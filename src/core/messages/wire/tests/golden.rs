@@ -19,7 +19,7 @@ const NO_VIEW_BYTES: &str = "00 00  00 00  00  00";
 fn assert_bytes(header: Header, chunk: Chunk, bytes: &str) {
     let bytes = unhex(bytes);
     assert_eq!(hex(&body(&header, std::slice::from_ref(&chunk))), hex(&bytes));
-    let datagram = Datagram { header, chunks: vec![chunk], level: Level::V0_3 };
+    let datagram = Datagram { header, chunks: vec![chunk] };
     assert_eq!(Pair::new().open_body(&bytes), Ok(datagram));
 }
 

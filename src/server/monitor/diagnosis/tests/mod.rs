@@ -254,7 +254,6 @@ fn replicas_that_serve_under_two_names_are_two_clusters() {
     assert!(said.starts_with(headline), "{said}");
     let said = named(["new", "new", "alone"]);
     assert!(said.contains("differ: new at 127.0.0.1:7001, and alone at 127.0.0.1:7003"), "{said}");
-    // An older release tells no name.
     assert!(named(["", "new", "new"]).starts_with("All 3 replicas serve"));
 }
 
@@ -274,23 +273,6 @@ fn two_replicas_with_one_id_are_noticed() {
     let mut answers = cluster("ok ok ok");
     answers.push(answers[0].clone());
     assert!(verdict(&answers).starts_with("All 3 replicas serve."));
-}
-
-/// Replicas of the release before this one give no reason.
-#[test]
-fn earlier_versions_are_understood() {
-    for (words, expected) in [
-        ("ok ok lost", "Replica 2 lost its disk; calls go on."),
-        ("new new down", "A cluster's first start needs all 3 replicas"),
-        ("ok behind ok", "Replica 1 is catching up; calls go on."),
-    ] {
-        let mut answers = cluster(words);
-        for status in answers.iter_mut().flat_map(|(_, answer)| answer) {
-            status.reason.clear();
-        }
-        let said = verdict(&answers);
-        assert!(said.starts_with(expected), "{said}");
-    }
 }
 
 /// For a moment the others still hear one that is gone, and suspect it already.

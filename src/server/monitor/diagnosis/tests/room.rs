@@ -4,8 +4,7 @@ use crate::net::proto::{Holder, Holding, Resource, StatusResponse, Usage};
 use crate::server::monitor::diagnosis::finding::Severity;
 use crate::server::monitor::diagnosis::{Answer, diagnose, disk_percent, memory_percent};
 
-/// Three replicas that serve, by the percentages of their memory and disks. Like those of 0.3.0, they do not say whether
-/// the disks refuse pushes.
+/// Three replicas that serve, by the percentages of their memory and disks.
 fn cluster(memory: u64, disks: [u64; 3]) -> Vec<Answer> {
     let mut answers = super::cluster("ok ok ok");
     for (id, disk) in disks.into_iter().enumerate() {
@@ -16,6 +15,7 @@ fn cluster(memory: u64, disks: [u64; 3]) -> Vec<Answer> {
             disk_free_bytes: 125 - disk,
             disk_reserve_bytes: 25,
             disk_is_short: disk > 100,
+            disks_refuse_pushes: Some(disk > 100),
             ..Usage::default()
         });
     }
