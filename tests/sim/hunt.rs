@@ -408,13 +408,6 @@ fn one_cause_of_early_ends_cannot_hide_behind_the_ceiling_of_another() {
     Total { seeds: 2_000, early_ends, ..Total::default() }.assert_few_ended_early();
 }
 
-/// A job is cancelled, and a snapshot is made, before a new cluster has agreed on its memory limit. Logs of 0.5.0 can have that.
-#[test]
-fn a_snapshot_after_an_early_cancel_is_read_back() {
-    let options = Options { opens: false, ..Options::of_seed(202_612_300_008_906) };
-    assert_eq!(World::new(options, None).run().probes.of("early_call"), 1);
-}
-
 /// Runs of [`jobs`] that once failed: a joiner beside a view of the first list, a disk that stays slow, a retried dead item,
 /// a worker at a replica that knows no calendar, and a refill from before a rate was turned off and on.
 #[test]
@@ -489,7 +482,7 @@ fn snoozes() {
     total.assert_taken(&["snoozed"]);
 }
 
-/// The upgrade from 0.4.0, with all that it knows in use. None of its replicas must meet a snooze.
+/// The upgrade with topics, SQS and snoozes in use.
 #[test]
 fn snoozes_during_an_upgrade() {
     let total = run_all(2, |seed| {

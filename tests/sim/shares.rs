@@ -32,7 +32,7 @@ struct Run {
 }
 
 impl Run {
-    fn new(seed: u64, level: Level) -> Self {
+    fn new(seed: u64) -> Self {
         let mut random = Random::new(seed);
         let limits = Limits {
             queues: random.pick(&[100, 1_000_000]),
@@ -40,7 +40,9 @@ impl Run {
             ..Limits::DEFAULT
         };
         let mut queues = Queues::new(limits);
-        for internal in [InternalOp::Raise { level }, InternalOp::Limit { memory: MEMORY }] {
+        for internal in
+            [InternalOp::Raise { level: Level::HIGHEST }, InternalOp::Limit { memory: MEMORY }]
+        {
             queues.deliver(ORIGIN, &Operation::new(internal, None));
         }
         Self { random, limits, queues, twin: None, counter: 0 }
@@ -226,16 +228,10 @@ fn save(lease: u64) -> Save {
 fn one_prefix_cannot_take_the_state_from_another() {
     let (first, failed) = (from_environment("FTQ_FIRST_SEED").unwrap_or(0), Mutex::new(Vec::new()));
     each_on_all_cores(from_environment("FTQ_RUNS").unwrap_or_else(|| share_of(2_000)), |number| {
-        let outcome = panic_of(|| Run::new(first + number, Level::HIGHEST).play());
+        let outcome = panic_of(|| Run::new(first + number).play());
         let mut failed = failed.lock().expect("no check runs under the lock");
         failed.extend((outcome != Ok(Ok(()))).then_some((first + number, outcome)));
         failed.len() < 10
     });
     assert_eq!(failed.into_inner().expect("no check runs under the lock"), []);
-}
-
-#[test]
-fn by_the_rules_of_release_0_5_it_can() {
-    let refused = (0..20).filter(|seed| Run::new(*seed, Level::V0_5).play().is_err()).count();
-    assert!(refused >= 10, "only {refused} of 20 seeds");
 }

@@ -17,8 +17,6 @@ const DEAD: &str = SUBSCRIBERS[2];
 
 pub(crate) struct Sqs {
     random: Random,
-    /// Whether some replica has the level for all this. Until then only a few receives try, so that the jobs go on.
-    pub(crate) has_level: bool,
     /// Whether the items have their options and push times already.
     has_options: bool,
     /// The queues that are still to be set up, the last one first.
@@ -33,7 +31,6 @@ impl Sqs {
     pub(crate) fn new(seed: u64, has_options: bool) -> Self {
         Self {
             random: Random::new(seed ^ 0x7371_735f_6361_6c6c),
-            has_level: false,
             has_options,
             setup: SUBSCRIBERS.to_vec(),
             last_push: None,
@@ -43,9 +40,6 @@ impl Sqs {
 
     /// What a producer does before its next push, if anything.
     pub(crate) fn aside(&mut self, time: u64) -> Option<(JobOp, Terms)> {
-        if !self.has_level {
-            return None;
-        }
         if let Some(queue) = self.setup.pop() {
             return Some((self.set(queue), Terms::default()));
         }
@@ -76,14 +70,13 @@ impl Sqs {
     /// Changes the items of a push at this true time. Gives the terms that all its tries have.
     pub(crate) fn vary_push(&mut self, work: &mut JobOp, time: u64) -> Terms {
         // Topics turn a push into a commit.
-        if self.has_level
-            && let JobOp::Commit { acks, pushes } = work
+        if let JobOp::Commit { acks, pushes } = work
             && acks.is_empty()
             && let [batch] = &pushes[..]
         {
             *work = JobOp::Push { queue: batch.queue.clone(), items: batch.items.clone() };
         }
-        let (true, JobOp::Push { items, .. }) = (self.has_level, &mut *work) else {
+        let JobOp::Push { items, .. } = work else {
             return Terms::default();
         };
         if !self.has_options {
@@ -102,7 +95,7 @@ impl Sqs {
 
     /// Changes what a worker asks at this true time. Gives its terms.
     pub(crate) fn vary_work(&mut self, work: &mut JobOp, time: u64) -> Terms {
-        if !self.random.per_mille(if self.has_level { 700 } else { 100 }) {
+        if !self.random.per_mille(700) {
             return Terms::default();
         }
         if let JobOp::Receive { extras, .. } = work {
@@ -110,9 +103,7 @@ impl Sqs {
             let condition = self.random.per_mille(500).then_some(Condition::Exists);
             return Terms { condition, ..Terms::default() };
         }
-        if self.has_level
-            && let Some(by_id) = self.by_id(work)
-        {
+        if let Some(by_id) = self.by_id(work) {
             *work = by_id;
         }
         Terms::default()

@@ -448,6 +448,8 @@ fn a_crash_while_the_format_rises_leaves_the_old_one_or_the_new() {
     assert_eq!(formats_after_crashes(before, Level::V0_4), [(4, 2), (5, 2), (5, 3)]);
     let before = Operation::new(InternalOp::Raise { level: Level::V0_4 }, None);
     assert_eq!(formats_after_crashes(before, Level::V0_5), [(5, 2), (6, 2), (6, 3)]);
+    let before = Operation::new(InternalOp::Raise { level: Level::V0_6 }, None);
+    assert_eq!(formats_after_crashes(before, Level::V0_7), [(7, 2), (8, 2), (8, 3)]);
 }
 
 /// The newest format and the number of records, for each outcome.

@@ -40,7 +40,7 @@
 //! join MS rX PLACES            a new machine is started with this list and --join
 //! in-force MS PLACES           by then this list must be in force
 //! ended MS rX                  by then its process must have ended
-//! earlier rX                    it is of an earlier version, and cannot read what workers ask
+//! roll-back MS rX              it starts with the previous release
 //! answered MS                  by then all calls so far must have been executed and answered, and workers have jobs
 //! members MS COUNT             then so many replicas must be in a view of so many
 //! passive MS VIEWS rX…         then these members, or none, must be passive, and so many views must have been formed
@@ -93,6 +93,7 @@ pub(crate) enum Told {
     Pause(usize, u64),
     Crash(usize),
     Restart(usize),
+    RollBack(usize),
     Leave(usize),
     /// Its process ends, and comes back at once with such a disk.
     LoseDisk(usize, Loss),
@@ -242,7 +243,6 @@ fn play(script: &str, planted: Option<PlantedBug>) -> String {
     let (mut replicas, mut spare, mut loaded) = (3, 0, 0);
     let mut memory = AMPLE_MEMORY;
     let mut asked = Asked::default();
-    let mut earlier = Vec::new();
     let mut wait_for_all = Vec::new();
     for command in &commands {
         match command.as_slice() {
@@ -275,7 +275,6 @@ fn play(script: &str, planted: Option<PlantedBug>) -> String {
                 asked.work.push((time(at), replica(node), work, wait));
             }
             ["gone", at, node] => events.push((time(at), Told::Gone(replica(node)))),
-            ["earlier", node] => earlier.push(replica(node)),
             ["wait-for-all", node] => wait_for_all.push(replica(node)),
             ["spare", count] => spare = number(count) as usize,
             ["list", at, node, list @ ..] => {
@@ -316,6 +315,7 @@ fn play(script: &str, planted: Option<PlantedBug>) -> String {
             ["crash", at, node] => events.push((time(at), Told::Crash(replica(node)))),
             ["restart", at, node] => events.push((time(at), Told::Restart(replica(node)))),
             ["leave", at, node] => events.push((time(at), Told::Leave(replica(node)))),
+            ["roll-back", at, node] => events.push((time(at), Told::RollBack(replica(node)))),
             ["wipe", at, node] => {
                 events.push((time(at), Told::LoseDisk(replica(node), Loss::Wiped)));
             }
@@ -350,11 +350,14 @@ fn play(script: &str, planted: Option<PlantedBug>) -> String {
     }
     let last = events.iter().map(|(at, _)| *at).fold(story.until, u64::max);
     let (machines, changes_from) = (replicas + spare, (spare > 0).then_some(replicas));
-    let raises = spare > 0 || asked.work.iter().any(|(_, _, work, _)| work.level() > Level::V0_2);
-    let (log_memory, max_message) = (vec![memory; machines], raises.then_some(MAX_TRANSFER));
+    // The entries of the level and the limit would only distract from a story of plain calls.
+    let needs_level = asked.work.iter().any(|(_, _, work, _)| work.level() > Level::V0_2);
+    let opens =
+        spare > 0 || needs_level || events.iter().any(|(_, it)| matches!(it, Told::RollBack(_)));
+    let (log_memory, max_message) = (vec![memory; machines], opens.then_some(MAX_TRANSFER));
     let options = Options {
         log_memory,
-        earlier,
+        opens,
         wait_for_all,
         changes_from,
         max_message,

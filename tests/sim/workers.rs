@@ -7,7 +7,7 @@ use ftqueue::testing::work::{
     Content, Item, ItemAction, JobOp, JobReply, Released, Report, Save, SettingChanges, State,
     Which, limits,
 };
-use ftqueue::testing::{Executed, Level, Reply, RequestName, Terms};
+use ftqueue::testing::{Executed, Reply, RequestName, Terms};
 
 use crate::flows::{self, Flows};
 use crate::jobs;
@@ -91,7 +91,7 @@ pub(crate) struct Workers {
     /// Whether their jobs have times, priorities, groups and keys.
     has_options: bool,
     has_group_rates: bool,
-    /// None until the cluster has the level for them, and in runs without them.
+    /// None until the first call, and in runs without them.
     pub(crate) topics: Option<Topics>,
     /// None unless they act like clients of SQS.
     pub(crate) sqs: Option<Sqs>,
@@ -251,21 +251,9 @@ impl Workers {
         let mut wait = None;
         let mut name = None;
         let mut terms = Terms::default();
-        // While a replica is permanently broken, the level may never be reached. So the jobs end without SQS.
-        let mut sqs = self.sqs.as_mut().filter(|_| healed.is_none());
+        let mut sqs = self.sqs.as_mut();
         let mut work = match &actor.next {
             Next::Rest => return None,
-            // While a replica is permanently broken, the level of these calls may never be reached.
-            Next::Push(_) if self.has_options && healed.is_some() => {
-                actor.next = Next::Rest;
-                return None;
-            }
-            Next::Push(Some((again, terms)))
-                if (again.level() >= Level::V0_4 || !terms.is_empty()) && healed.is_some() =>
-            {
-                actor.next = Next::Rest;
-                return None;
-            }
             Next::Push(again) => {
                 let again = again.clone().map(|(work, terms)| (*work, terms));
                 let outlasts = self.backlog.is_some_and(|backlog| backlog.outlasts_faults);

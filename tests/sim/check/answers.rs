@@ -266,11 +266,10 @@ pub(crate) fn check_answers(
     options: &Options,
 ) -> BTreeMap<&'static str, u64> {
     let mut table = Table::new(options.limits);
-    let raises = options.max_message.is_some() && options.earlier.is_empty();
-    if raises && has_early_call(ledger.entries()) {
-        assert!(!options.opens, "a new cluster took a call before its level and its limit");
-        table.seen.insert("early_call", 1);
-    }
+    assert!(
+        !options.opens || !has_early_call(ledger.entries()),
+        "a new cluster took a call before its level and its limit"
+    );
     let places = replay(ledger.entries(), &mut table);
     if options.jobs.is_some() || options.topics && options.pushes > 0 {
         let mut promises = Promises::new(options.limits);

@@ -63,7 +63,6 @@ pub(super) fn answer_due(
     receives: &Receives<'_>,
 ) -> Result<Reply, Rejection> {
     let JobOp::Receive { extras, .. } = &call.work else { return result.clone() };
-    // During an upgrade, a receive is sent without its extras.
     let Some([first, later @ ..]) =
         extras.worker.as_deref().and_then(|name| receives.get(name)).map(Vec::as_slice)
     else {

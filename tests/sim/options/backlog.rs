@@ -63,7 +63,7 @@ impl Options {
     pub(super) fn with_drawn_backlog(mut self) -> Self {
         let mut random = Random::new(self.seed ^ 0x6261_636b_6c6f_6700);
         (self.keeping.tells_space, self.keeping.knows_size) = (true, random.per_mille(600));
-        // Stubs need the level that long messages have.
+        // A backlog fills too slowly by messages of one datagram.
         if self.max_message.is_none()
             || self.longest_sync() > LONGEST_SYNC
             || !random.per_mille(340)

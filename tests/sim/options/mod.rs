@@ -120,9 +120,9 @@ pub(crate) struct Options {
     pub(crate) names: Names,
     /// The largest datagram of each replica, in bytes: small ones fill up.
     pub(crate) max_datagram: Vec<usize>,
-    /// The longest message, in bytes. None where the level is not raised, so that it is one datagram.
+    /// The longest message, in bytes. None for one datagram.
     pub(crate) max_message: Option<usize>,
-    /// Whether the first calls wait for the level and the limit, if the level is raised.
+    /// Whether the level and the limit come before the first call. Most stories leave out those entries.
     pub(crate) opens: bool,
     /// What bounds the windows, in bytes.
     pub(crate) receive_buffer: usize,
@@ -160,11 +160,9 @@ pub(crate) struct Options {
     pub(crate) hashing: Option<u64>,
     /// The replica in which a difference is planted.
     pub(crate) differs: Option<usize>,
-    /// Which replicas act as an earlier version, which cannot read the operations of work queues.
-    pub(crate) earlier: Vec<usize>,
     /// Which replicas start with `--wait-for-all`.
     pub(crate) wait_for_all: Vec<usize>,
-    /// Which replicas run the release before: they know only its datagrams and operations.
+    /// Which replicas run the release before: they know only its operations.
     pub(crate) not_upgraded: Vec<usize>,
 }
 
@@ -278,7 +276,6 @@ impl Options {
             snoozes: false,
             group_rates: false,
             keeping: Keeping::ample(replicas),
-            earlier: Vec::new(),
             wait_for_all: Vec::new(),
             not_upgraded: Vec::new(),
         };
@@ -420,7 +417,6 @@ impl Options {
             snoozes: false,
             group_rates: false,
             keeping: Keeping::ample(replicas),
-            earlier: Vec::new(),
             wait_for_all: Vec::new(),
             not_upgraded: Vec::new(),
         }

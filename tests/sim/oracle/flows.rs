@@ -21,7 +21,7 @@ pub(super) fn join(item: &Item) -> Option<JobOp> {
 
 impl Run {
     pub(super) fn has_flows(&self) -> bool {
-        self.flows > 0 && self.unbroken.level() >= Level::V0_5
+        self.flows > 0
     }
 
     pub(super) fn about_flows(&mut self) -> JobOp {
@@ -138,7 +138,7 @@ fn a_group_keeps_its_turn_when_a_parent_leaves_a_child_in_it_even_after_its_leas
     let receive = JobOp::Receive { queues, most: 1, lease: Some(1), extras: Default::default() };
     for ticks in [0, 2] {
         let mut run = Run::new(0, 0, Default::default());
-        run.execute(InternalOp::Raise { level: Level::V0_5 }.into());
+        run.open(Level::HIGHEST);
         for work in [push("a"), receive.clone(), save(1, job("audit", "a"), None), push("b")] {
             run.execute(work.into()).unwrap();
         }

@@ -37,8 +37,7 @@ fn groups_keep_their_rates_as_in_the_model() {
         println!("seed {seed}");
         let mut run = Run::new(seed, if seed < 60 { 0 } else { 300 }, seen);
         run.options[0] = 800;
-        run.execute(InternalOp::Raise { level: Level::V0_5 }.into());
-        run.execute(InternalOp::Limit { memory: 1 << 30 }.into());
+        run.open(Level::HIGHEST);
         QUEUES.into_iter().for_each(|queue| run.set_group_rate(queue.into(), 1));
         for _ in 0..400 {
             if let Some(count) = run.maybe(15, &[0, 1, 2, 3, 7]) {

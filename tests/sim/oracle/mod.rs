@@ -47,7 +47,7 @@ struct Run {
     sqs: u64,
     /// How many calls are those of flows, in thousandths.
     flows: u64,
-    /// The same for those of level 5.
+    /// The same for signals, failure handlers and the rules of `rules.rs`.
     signals: u64,
     /// The pushes that had one-time names.
     one_time: Vec<(Box<str>, Vec<Content>, Terms)>,
@@ -95,7 +95,7 @@ impl Run {
     }
 
     fn has_topics(&self) -> bool {
-        self.topics > 0 && self.unbroken.level() >= Level::V0_4
+        self.topics > 0
     }
 
     fn hit(&mut self, kind: &str, count: u64) {
@@ -118,7 +118,7 @@ impl Run {
             priority: self.maybe(priority, &[-9, -1, 1, 9]),
             key: self.maybe(key, &["k", "l", "m", "n", "o"]).map(Arc::from),
             ttl: self.maybe(ttl, &[1, 200, 900]),
-            replace: self.maybe(key, &[true]).filter(|_| self.unbroken.level() >= Level::V0_4),
+            replace: self.maybe(key, &[true]),
             topic: topic.map(Arc::from),
             ..ItemOptions::default()
         };
@@ -138,8 +138,7 @@ impl Run {
             body = format!("trace {}", self.long_bodies);
             headers.push(("trace", trace));
         }
-        let tasks = if self.unbroken.level() >= Level::V0_5 { &TASKS[..] } else { &["uncounted"] };
-        headers.extend(self.maybe(500, tasks).map(|task| ("task", task)));
+        headers.extend(self.maybe(500, &TASKS).map(|task| ("task", task)));
         // Push times need not rise with the ids.
         let age = if self.has_topics() { self.random.pick(&[0, 500, 900]) } else { 0 };
         Content::with_options(now - age, &options, headers, body.as_bytes())
@@ -189,8 +188,7 @@ impl Run {
     }
 
     fn changes(&mut self) -> SettingChanges {
-        let has_periods = self.unbroken.level() >= Level::V0_4;
-        let rate_period = self.maybe(300, &[1, 2, 5]).filter(|_| has_periods);
+        let rate_period = self.maybe(300, &[1, 2, 5]);
         let counts =
             if rate_period.is_some() { [0, 1, 2, 3, 7] } else { [0, 0, 1_000, 3_600, 9_000] };
         SettingChanges {
@@ -225,7 +223,7 @@ impl Run {
             _ if self.has_flows() && self.random.per_mille(self.flows) => self.about_flows(),
             _ if self.has_topics() && self.random.per_mille(self.topics) => self.about_topics(),
             _ if self.has_sqs() && self.random.per_mille(self.sqs) => self.about_sqs(),
-            100.. if self.unbroken.level() >= Level::V0_4 => self.intervention(queue, key),
+            100.. => self.intervention(queue, key),
             0..12 => JobOp::Push { queue, items: self.items(None) },
             12..20 => JobOp::Commit {
                 acks: self.leases(0),
@@ -346,10 +344,8 @@ impl Run {
             0..9 => InternalOp::Tick { from: self.clock },
             9 => InternalOp::Sweep { at: self.clock },
             10..17 => InternalOp::Due { now },
-            23 if self.unbroken.level() >= Level::V0_4 => {
-                InternalOp::InUse { queue: self.random.pick(&[1, 2, 3]) }
-            }
-            17..23 if self.unbroken.level() >= Level::V0_4 => {
+            23 => InternalOp::InUse { queue: self.random.pick(&[1, 2, 3]) },
+            17..23 => {
                 let (queue, is_fraction) = (self.random.pick(&[1, 2]), self.random.per_mille(300));
                 let batch =
                     SlotBatch { queue, is_fraction, until: self.clock + self.random.below(5) };
@@ -483,10 +479,9 @@ impl Run {
         self.check_tasks();
     }
 
-    /// Half of the untried items snooze, once the level allows it.
+    /// Half of the untried items snooze.
     fn or_snoozed(&self, as_what: Released) -> Released {
-        let snoozes =
-            self.unbroken.level() >= Level::V0_5 && self.unbroken.sequence().is_multiple_of(2);
+        let snoozes = self.unbroken.sequence().is_multiple_of(2);
         match as_what {
             Released::Untried(delay) if snoozes => Released::Snoozed(delay),
             other => other,
@@ -575,7 +570,7 @@ impl Run {
         let mut empty = Queues::new(Limits::DEFAULT);
         if let Some(memory) = self.unbroken.memory_limit() {
             for operation in
-                [InternalOp::Raise { level: Level::V0_4 }, InternalOp::Limit { memory }]
+                [InternalOp::Raise { level: Level::HIGHEST }, InternalOp::Limit { memory }]
             {
                 empty.deliver(ORIGIN, &Operation::new(operation, None));
             }
@@ -592,24 +587,19 @@ impl Run {
 }
 
 impl Run {
-    /// With a share of `signals`, the level rises to 5.
+    /// What comes before a cluster's first call.
+    fn open(&mut self, level: Level) {
+        self.execute(InternalOp::Raise { level }.into());
+        self.execute(InternalOp::Limit { memory: 1 << 30 }.into());
+    }
+
+    /// A third of the runs is upgraded on its way.
     fn play(&mut self, seed: u64, signals: u64) {
         self.signals = signals;
-        // Some runs without flows keep the effects of release 0.3.0 or 0.4.0 to their end.
-        let pace = if self.flows > 0 { 10 } else { 100 };
-        let upgrade = pace * self.random.pick(&[0, 1, 2, 4]);
-        let next_upgrade = upgrade + pace * [0, 0, 0, 1, 4][seed as usize % 5];
-        let last_upgrade = next_upgrade + [0, 0, 100][seed as usize % 3];
+        self.open(Level::PREVIOUS);
         for step in 0..400 {
-            if step == upgrade {
-                self.execute(InternalOp::Raise { level: Level::V0_4 }.into());
-                self.execute(InternalOp::Limit { memory: 1 << 30 }.into());
-            }
-            if step == next_upgrade {
-                self.execute(InternalOp::Raise { level: Level::V0_5 }.into());
-            }
-            if step == last_upgrade && signals > 0 {
-                self.execute(InternalOp::Raise { level: Level::V0_6 }.into());
+            if step == [0, 0, 200][seed as usize % 3] {
+                self.execute(InternalOp::Raise { level: Level::HIGHEST }.into());
             }
             let command = self.command();
             self.execute_with_any_terms(command);

@@ -1,4 +1,4 @@
-//! Draws the other rules of level 5: overrides, scopes, ages, attempts of tasks, exact delays and bursts.
+//! Draws overrides, scopes, ages, attempts of tasks, exact delays and bursts.
 
 use ftqueue::testing::Timing;
 use ftqueue::testing::work::{SettingSet, TextChanges};

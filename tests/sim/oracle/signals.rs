@@ -1,4 +1,4 @@
-//! Draws what level 5 has brought: signals, waits, failure handlers, restarts, untrusted moves, and slots that come back.
+//! Draws signals, waits, failure handlers, restarts, untrusted moves, and slots that come back.
 
 use ftqueue::testing::PlantedBug;
 use ftqueue::testing::work::{Item, Save, Signal, TextChanges, WaitFor};
@@ -9,7 +9,7 @@ const NAMES: [&str; 3] = ["yes", "yes", "no"];
 
 impl Run {
     pub(super) fn has_signals(&self) -> bool {
-        self.unbroken.level() >= Level::V0_6
+        self.signals > 0
     }
 
     pub(super) fn about_signals(&mut self) -> JobOp {

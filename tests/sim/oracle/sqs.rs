@@ -6,7 +6,7 @@ use std::num::NonZeroU64;
 use ftqueue::testing::work::{
     Content, JobOp, JobReply, ReceiveExtras, Released, Report, SettingChanges, TextChanges,
 };
-use ftqueue::testing::{Command, Condition, Level, Terms};
+use ftqueue::testing::{Command, Condition, Terms};
 
 use super::{QUEUES, Run};
 
@@ -29,7 +29,7 @@ fn many_annotations() -> impl Iterator<Item = String> {
 
 impl Run {
     pub(super) fn has_sqs(&self) -> bool {
-        self.sqs > 0 && self.unbroken.level() >= Level::V0_4
+        self.sqs > 0
     }
 
     /// Executes a command, in some runs with terms. An earlier push with a one-time name may be sent again first.

@@ -199,7 +199,10 @@ impl World {
         let unreadable =
             self.nodes[index].replica.as_ref().and_then(|replica| replica.unreadable());
         if let Some(Unreadable { seq, why }) = unreadable {
-            assert!(self.options.earlier.contains(&index), "r{index} cannot read {seq}: {why}");
+            assert!(
+                self.story.is_some() && self.options.not_upgraded.contains(&index),
+                "r{index} cannot read {seq}: {why}"
+            );
             self.story_line(format_args!("r{index}        cannot read {seq}"));
             self.crash(index, false);
         }

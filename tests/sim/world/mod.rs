@@ -592,7 +592,7 @@ impl World {
     /// Whether the level of operations has risen and the memory is told, if they can be. That takes entries of their own, once
     /// all replicas are members.
     fn has_raised(&self) -> bool {
-        if self.options.max_message.is_none() || !self.options.broken.is_empty() {
+        if !self.options.opens || !self.options.broken.is_empty() {
             return true;
         }
         let mut memories =

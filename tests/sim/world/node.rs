@@ -278,11 +278,8 @@ pub(super) fn new_replica(
     config.planted = planted;
     if options.not_upgraded.contains(&index) {
         config.level = Level::PREVIOUS;
-    } else if options.earlier.contains(&index) {
-        config.level = Level::V0_1;
     }
-    config.raises_level = options.max_message.is_some();
-    config.opens_cluster = config.raises_level && options.opens;
+    config.opens_cluster = options.opens;
     // The checks must catch a planted bug before a repair hides it.
     config.compare = options.hashing.filter(|_| planted.is_none()).map(|_| ComparePace {
         effects: Duration::from_millis(100),

@@ -66,6 +66,10 @@ impl World {
             }
             Told::Crash(node) => self.crash(node, true),
             Told::Restart(node) => self.start(node),
+            Told::RollBack(node) => {
+                self.options.not_upgraded.push(node);
+                self.start(node);
+            }
             Told::Leave(node) => {
                 self.story_line(format_args!("r{node}        is told to leave"));
                 self.fault(node, Fault::Leave);

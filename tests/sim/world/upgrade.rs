@@ -62,8 +62,7 @@ impl World {
         self.serve_for_a_while();
     }
 
-    /// Starts a replica with the release before and an empty directory, so that it must catch up. It begins in datagram
-    /// version 7.
+    /// Starts a replica with the release before and an empty directory, so that it must catch up.
     fn put_back(&mut self, node: usize) {
         self.crash(node, false);
         self.nodes[node].wipe(self.planted);

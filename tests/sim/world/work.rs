@@ -1,9 +1,7 @@
 //! The side of the producers and workers in a run.
 
 use ftqueue::testing::work::{JobOp, Released};
-use ftqueue::testing::{
-    CallId, Event, Executed, Instant, Level, Name, Operation, Refusal, Unavailable,
-};
+use ftqueue::testing::{CallId, Event, Executed, Instant, Name, Operation, Refusal, Unavailable};
 
 use super::{CALM_ANSWER, Happening, World};
 use crate::options::{Fault, MILLISECOND};
@@ -16,12 +14,10 @@ impl World {
     /// A producer or worker goes on.
     pub(super) fn work(&mut self, actor: usize) {
         let (whole, time) = (self.healed_at.map(|_| self.whole()), self.time_of_day());
-        let has_level = self.levels().any(|level| level >= Level::V0_4);
         let Some(workers) = &mut self.workers else {
             return;
         };
-        workers.sqs.iter_mut().for_each(|sqs| sqs.has_level |= has_level);
-        if self.options.topics && has_level && workers.topics.is_none() {
+        if self.options.topics && workers.topics.is_none() {
             workers.topics = Some(Topics::new(self.options.seed, self.options.jobs.is_some()));
         }
         if workers.is_away(actor) {

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::iter::successors;
 
+use ftqueue::testing::QueueId;
 use ftqueue::testing::work::State;
-use ftqueue::testing::{Level, QueueId};
 
 use super::Model;
 use super::line::{Known, Line, key_of, meet};
@@ -25,7 +25,7 @@ impl Model {
         };
         let jobs = BTreeSet::from_iter(ids.iter().filter_map(|id| Some((id_at_death(*id)?, *id))));
         let (line, mut chosen, mut skipped) = (&self.queues[&to], Vec::new(), Vec::new());
-        for (died_as, id) in jobs.into_iter().rev().filter(|_| self.level >= Level::V0_6) {
+        for (died_as, id) in jobs.into_iter().rev() {
             let job = &self.queues[&from].items[&id];
             let options = job.options();
             let once = key_of(&options).filter(|_| line.keeps_keys() && options.replace.is_none());

@@ -32,7 +32,7 @@ impl Model {
             || !batches.is_empty()
             || save.read_signal > 0
             || save.wait_for.is_some();
-        if self.level >= Level::V0_6 && (writes || job.flow.saved.is_none()) {
+        if writes || job.flow.saved.is_none() {
             self.job(link).unwrap().settle_in(link.queue);
         }
         if !batches.is_empty() {
@@ -89,9 +89,9 @@ impl Model {
         let JobOp::Finish { acks, pushes, for_parents, .. } = work else {
             return self.store(work.leases(), batches);
         };
-        let holders = self.holders_to_ack(acks)?.into_iter();
+        let holders = self.holders_to_ack(acks)?;
         let parents =
-            Vec::from_iter(holders.map(|(at, id)| self.queues[&at].items[&id].flow.parent));
+            Vec::from_iter(holders.iter().map(|(at, id)| self.queues[at].items[id].flow.parent));
         let allows = |it: &mut Known| it.flow.saved.as_ref().is_some_and(|it| it.allows_siblings);
         if for_parents.siblings != 0
             && !parents[0].is_some_and(|it| self.job(it).is_none_or(allows))
@@ -106,7 +106,15 @@ impl Model {
         }
         for (place, result) in &for_parents.results {
             let parent = parents[usize::from(*place)].filter(|it| self.job(*it).is_some());
-            parent.into_iter().for_each(|it| self.at(it.queue).add_result(it.id, result.clone()));
+            if let Some(parent) = parent {
+                let (source, _) = holders[usize::from(*place)];
+                let name = self.queues[&source].name.to_string();
+                let is_private = source != parent.queue && self.level >= Level::V0_7;
+                let headers = Vec::from_iter(is_private.then_some(("queue", &*name)));
+                let result = ftqueue::testing::work::Content::new(0, headers, result.body());
+                self.at(parent.queue).add_result(parent.id, result);
+                self.hit("result_is_private", is_private);
+            }
             self.hit(if parent.is_some() { "result_kept" } else { "result_discarded" }, true);
         }
         Ok(ids)
@@ -158,9 +166,9 @@ impl Model {
     /// Jobs that were just pushed become children. A skipped one has the id 0.
     fn adopt(&mut self, link: Link, queue: &str, ids: &[u64]) {
         for id in ids {
-            let (is_prepaid, line) = (self.level >= Level::V0_6, self.line(queue).unwrap());
+            let line = self.line(queue).unwrap();
             if let Some(child) = line.items.get_mut(id) {
-                (child.flow.parent, child.flow.is_prepaid) = (Some(link), is_prepaid);
+                (child.flow.parent, child.flow.is_prepaid) = (Some(link), true);
                 line.go_ahead(*id);
             }
             if let Some(parent) = self.job(link) {

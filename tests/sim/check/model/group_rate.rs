@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ftqueue::testing::work::Settings;
-use ftqueue::testing::{Level, RatedGroup, SlotBatch};
+use ftqueue::testing::{RatedGroup, SlotBatch};
 
 use super::rate::{Rate, burst_of};
 
@@ -17,7 +17,7 @@ pub(super) struct GroupRates {
 }
 
 impl GroupRates {
-    pub(super) fn set(&mut self, new: &Settings, (clock, level): (u64, Level)) {
+    pub(super) fn set(&mut self, new: &Settings, clock: u64) {
         let mut settings = Settings::default();
         if new.max_per_group > 0 {
             settings = Settings {
@@ -29,7 +29,6 @@ impl GroupRates {
             settings.burst = burst_of(&settings);
         }
         if settings != self.settings {
-            self.rates.retain(|_, _| level >= Level::V0_6);
             self.rates.values_mut().for_each(|rate| rate.set(&self.settings, &settings, clock));
             (self.settings, self.era) = (settings, self.era + 1);
         }
@@ -44,18 +43,9 @@ impl GroupRates {
         group.and_then(|name| self.rates.get(name)).is_none_or(|rate| rate.allows(&self.settings))
     }
 
-    pub(super) fn serve(
-        &mut self,
-        group: Option<Arc<str>>,
-        (clock, level): (u64, Level),
-        lease: u64,
-    ) {
+    pub(super) fn serve(&mut self, group: Option<Arc<str>>, clock: u64, lease: u64) {
         if let Some(name) = group {
-            self.rates.entry(name).or_default().serve(
-                &self.settings,
-                (clock, level.max(Level::V0_4)),
-                lease,
-            );
+            self.rates.entry(name).or_default().serve(&self.settings, clock, lease);
         }
     }
 
@@ -65,7 +55,7 @@ impl GroupRates {
     }
 
     pub(super) fn tick(&mut self, clock: u64) {
-        self.rates.values_mut().for_each(|rate| rate.tick(&self.settings, clock));
+        self.rates.values_mut().for_each(|rate| rate.tick(clock));
     }
 
     pub(super) fn refill(&mut self, group: &RatedGroup, batch: SlotBatch, count: u64) {

@@ -120,7 +120,7 @@ impl Model {
                 self.make(queue);
                 let line = self.line(queue)?;
                 let before = line.subscriptions.insert(pattern.clone(), *lossy);
-                let is_fifo = line.level >= Level::V0_5 && queue.ends_with(".fifo");
+                let is_fifo = queue.ends_with(".fifo");
                 if is_fifo && is_new {
                     line.set(Settings { key_window: 300, ..line.settings }, clock);
                     line.layers.plain.0 = line.settings;
@@ -177,7 +177,7 @@ impl Model {
                 let id = self.make(queue);
                 let line = self.line(queue)?;
                 line.texts = texts;
-                line.layers.set(changes, text_changes, line.level);
+                line.layers.set(changes, text_changes);
                 let settings;
                 (settings, line.texts.dead_queue) = line.layers.held();
                 line.texts.overrides = line.layers.overrides();
@@ -274,20 +274,13 @@ impl Model {
             InternalOp::Tick { from } if *from == self.clock => {
                 self.clock += 1;
                 self.pass_on_waiting();
-                self.queues
-                    .values_mut()
-                    .for_each(|line| line.rate.tick(&line.settings, self.clock));
+                self.queues.values_mut().for_each(|line| line.rate.tick(self.clock));
                 self.queues.values_mut().for_each(|line| line.group_rates.tick(self.clock));
                 self.sweep();
             }
             InternalOp::Sweep { at } if *at == self.clock => self.sweep(),
             InternalOp::GiveBack { leases } => {
-                let as_what = if self.level < Level::V0_6 {
-                    Released::Untried(0)
-                } else {
-                    Released::NotBegun(0)
-                };
-                self.release(leases, as_what, "");
+                self.release(leases, Released::NotBegun(0), "");
             }
             InternalOp::Due { now } => {
                 let ended: usize =
@@ -301,7 +294,6 @@ impl Model {
             InternalOp::InUse { queue } => self.note_use(*queue),
             InternalOp::Raise { level } => {
                 self.level = self.level.max(*level);
-                self.queues.values_mut().for_each(|line| line.level = self.level);
             }
             InternalOp::RefillGroup { group, batch, count } => {
                 if let Some(line) = self.queues.get_mut(&batch.queue) {
@@ -429,11 +421,10 @@ impl Model {
             }
             let is_shared = line.is_some_and(|(_, it)| it.is_taken((key.0, None), false));
             let is_taken = line.is_some_and(|(_, it)| it.is_taken(key, new.replace.is_some()));
-            let is_old = self.level < Level::V0_5;
-            stored.retain(|it| !(is_rival(it) && (is_old || it.1.options().topic == new.topic)));
+            stored.retain(|it| !(is_rival(it) && it.1.options().topic == new.topic));
             let own =
                 |(id, _)| Some((id, *self.queues[&id].versions(&new, Some(false), None).first()?));
-            let its = if is_old { waiting } else { waiting.and_then(own) };
+            let its = waiting.and_then(own);
             self.hit("spared_by_publisher", its != waiting);
             self.hit("stored_beside_other_scope", is_shared && !is_taken && key.1.is_some());
             self.hit("stored_despite_kept_key", is_taken && waiting.is_none());
@@ -465,11 +456,10 @@ impl Model {
             self.make(name);
         }
         for (batch, item, _) in &stored {
-            let runs = self.level >= Level::V0_5
-                && self.line(batches[*batch].0)?.outdate(&item.options(), None);
+            let runs = self.line(batches[*batch].0)?.outdate(&item.options(), None);
             self.hit("outdated", runs);
             let (name, line) = (batches[*batch].0, self.line(batches[*batch].0)?);
-            let dead_queue = line.texts.dead_queue.clone().filter(|_| line.level >= Level::V0_6);
+            let dead_queue = line.texts.dead_queue.clone();
             if let Some(line) = dead_queue.and_then(|it| self.line(&it).ok()) {
                 line.outdate(&item.options(), Some(name));
             }
@@ -605,10 +595,7 @@ impl Model {
             return id;
         }
         self.last_id += 1;
-        self.queues.insert(
-            self.last_id,
-            Line::new(Name::from(name), self.highest_item.max(1), self.level),
-        );
+        self.queues.insert(self.last_id, Line::new(Name::from(name), self.highest_item.max(1)));
         self.last_id
     }
 

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use ftqueue::testing::work::JobReply;
-use ftqueue::testing::{Level, QueueId, Rejection};
+use ftqueue::testing::{QueueId, Rejection};
 
 use super::Model;
 use super::line::{Key, Known, key_of};
@@ -137,13 +137,10 @@ impl Model {
         let bytes = items.iter().map(|(_, item)| item.load()).sum();
         self.at(to).admit([items.len() as u64, bytes], [0, 0], (0, None))?;
         for (id, mut item) in items {
-            if self.level >= Level::V0_6 {
-                let source =
-                    self.queues[&from].items[&id].source().and_then(|name| self.find(name));
-                item.vouch(source.unwrap_or(from), to, is_trusted)
-                    .into_iter()
-                    .for_each(|it| self.hit(it, true));
-            }
+            let source = self.queues[&from].items[&id].source().and_then(|name| self.find(name));
+            item.vouch(source.unwrap_or(from), to, is_trusted)
+                .into_iter()
+                .for_each(|it| self.hit(it, true));
             self.hit("checkpoint_moved", item.flow.checkpoint().is_some());
             self.at(from).remove(id);
             self.at(to).arrive(item);

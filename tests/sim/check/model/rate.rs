@@ -2,13 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use ftqueue::testing::SlotBatch;
 use ftqueue::testing::work::Settings;
-use ftqueue::testing::{Level, SlotBatch};
 
 #[derive(Clone, Default)]
 pub(super) struct Rate {
-    /// What release 0.3.0 counted: 3,600 for a hand-out.
-    debt: u64,
     /// For each hand-out that holds a slot: whether it is the fraction's, and the tick that frees it.
     held: Vec<(bool, u64)>,
     /// The ticks of the whole slots among those that were given back.
@@ -40,7 +38,7 @@ impl Rate {
                 self.parked = std::mem::take(&mut self.held);
             }
             let stay = new.max_per_period > 0 && burst_of(new) == 0;
-            (self.debt, self.latest) = (0, None);
+            self.latest = None;
             self.held.retain(|(is_fraction, _)| !is_fraction && stay);
             if burst_of(new) > 0 {
                 for (kind, _) in &self.parked {
@@ -55,12 +53,12 @@ impl Rate {
     }
 
     /// The slot for the fraction counts as given back, if the next one would get its tick.
-    pub(super) fn set_of_queue(&mut self, old: &Settings, new: &Settings, now: (u64, Level)) {
+    pub(super) fn set_of_queue(&mut self, old: &Settings, new: &Settings, clock: u64) {
         let last = self.held.iter().copied().find(|it| it.0 && burst_of(old) == 0);
-        self.set(old, new, now.0);
+        self.set(old, new, clock);
         let rest = new.max_per_period % new.rate_period;
-        if now.1 >= Level::V0_6 && rest > 0 && burst_of(new) == 0 {
-            let next = (true, now.0 + 1 + u64::from(new.rate_period.div_ceil(rest)));
+        if rest > 0 && burst_of(new) == 0 {
+            let next = (true, clock + 1 + u64::from(new.rate_period.div_ceil(rest)));
             if last == Some(next) && !self.held.contains(&next) {
                 self.held.push(next);
                 self.holder = Some((0, true));
@@ -69,8 +67,7 @@ impl Rate {
     }
 
     pub(super) fn allows(&self, settings: &Settings) -> bool {
-        let count = u64::from(settings.max_per_period);
-        count == 0 || self.debt < count && self.free_slot(settings).is_some()
+        settings.max_per_period == 0 || self.free_slot(settings).is_some()
     }
 
     /// Whether it is the fraction's, and for how many seconds it is held.
@@ -92,11 +89,8 @@ impl Rate {
         (count % period > 0 && is_free).then(|| (true, period.div_ceil(count % period)))
     }
 
-    pub(super) fn serve(&mut self, settings: &Settings, (clock, level): (u64, Level), lease: u64) {
-        if settings.max_per_period > 0 && (level < Level::V0_4 || self.debt > 0) {
-            self.debt += 3_600;
-        }
-        if let Some((kind, seconds)) = self.free_slot(settings).filter(|_| level >= Level::V0_4) {
+    pub(super) fn serve(&mut self, settings: &Settings, clock: u64, lease: u64) {
+        if let Some((kind, seconds)) = self.free_slot(settings) {
             let mut until = clock + u64::from(seconds) + 1;
             if burst_of(settings) > 0 {
                 let ticks =
@@ -115,7 +109,7 @@ impl Rate {
                 let returned =
                     self.held.iter().position(|it| it.0).map(|at| self.held.remove(at).1);
                 until = until.max(returned.filter(|_| seconds <= 60).map_or(0, |tick| tick + 1));
-                self.holder = (level >= Level::V0_6).then_some((lease, false));
+                self.holder = Some((lease, false));
             }
             self.held.push((kind, until));
         }
@@ -149,8 +143,7 @@ impl Rate {
         frees
     }
 
-    pub(super) fn tick(&mut self, settings: &Settings, clock: u64) {
-        self.debt = self.debt.saturating_sub(settings.max_per_period.into());
+    pub(super) fn tick(&mut self, clock: u64) {
         self.held.retain(|(_, until)| *until > clock);
         self.parked.retain(|(_, until)| *until > clock);
         self.returned.retain(|until| *until > clock);

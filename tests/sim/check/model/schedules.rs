@@ -1,6 +1,5 @@
 //! The schedules of the model.
 
-use ftqueue::testing::Level;
 use ftqueue::testing::work::{Content, ItemOptions, JobReply, Occurrence, Schedule};
 
 use super::Model;
@@ -39,7 +38,7 @@ impl Model {
         let is_taken = is_taken || overlaps;
         self.hit("firing_beside_flow", overlaps);
         if at <= schedule.last || overlaps || self.store(&[], &[(&queue, &[item], 0)]).is_ok() {
-            if at > schedule.last && is_taken && self.level >= Level::V0_4 {
+            if at > schedule.last && is_taken {
                 let skips = &mut schedule.skips;
                 if skips.last < schedule.last {
                     skips.last_pushed = schedule.last;

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use ftqueue::testing::Level;
 use ftqueue::testing::work::{Overrides, SettingChanges, Settings, TextChanges};
 
 /// Settings with their dead queue.
@@ -43,7 +42,7 @@ settings! {
 }
 
 impl Layers {
-    pub(super) fn set(&mut self, changes: &SettingChanges, texts: &TextChanges, level: Level) {
+    pub(super) fn set(&mut self, changes: &SettingChanges, texts: &TextChanges) {
         self.overrides.retain(|name, _| !texts.clear.names().contains(name));
         let (mut settings, dead_queue) =
             if texts.as_override { self.held() } else { self.plain.clone() };
@@ -53,7 +52,7 @@ impl Layers {
         if changes.max_per_group.is_some() {
             settings.group_burst = 0;
         }
-        if let Some(most) = changes.max_attempts.filter(|_| level >= Level::V0_6) {
+        if let Some(most) = changes.max_attempts {
             settings.caps_attempts = most == 20;
         }
         let dead_queue = texts.dead_queue.clone().or(dead_queue).filter(|it| !it.is_empty());

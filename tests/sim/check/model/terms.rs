@@ -1,7 +1,7 @@
 //! The conditions and one-time names of the model. It forgets no name.
 
 use ftqueue::testing::work::{JobOp, JobReply};
-use ftqueue::testing::{Condition, Level, Rejection, Terms};
+use ftqueue::testing::{Condition, Rejection, Terms};
 
 use super::Model;
 
@@ -27,7 +27,7 @@ impl Model {
     ) -> (Result<JobReply, Rejection>, Option<u64>) {
         self.queues.values_mut().for_each(|line| line.timing = terms.timing);
         let more = if terms.exceeds_limits { BEYOND } else { [0, 0] };
-        self.leeway = (!work.leases().is_empty() && self.level >= Level::V0_6).then_some(more);
+        self.leeway = (!work.leases().is_empty()).then_some(more);
         let (name, queue, bodies) = match (terms.one_time_name, work) {
             (Some(name), JobOp::Push { queue, items }) => {
                 (name, queue, Vec::from_iter(items.iter().map(|it| it.body().to_vec())))

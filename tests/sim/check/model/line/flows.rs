@@ -1,6 +1,5 @@
 //! What a job of the model has saved, and how it waits for its children.
 
-use ftqueue::testing::Level;
 use ftqueue::testing::work::{Children, Content, ResultPage, Save, State};
 
 use super::{Known, Line, PLACES, SHORT};
@@ -64,10 +63,10 @@ impl Line {
     pub(crate) fn begin_wait(&mut self, id: u64, most: Option<u64>, clock: u64) {
         self.skip_overlapping_firing(id);
         if !self.remove_outdated(id) {
-            let (place, is_noted) = (self.place_on_waking(id), self.level >= Level::V0_6);
+            let place = self.place_on_waking(id);
             let item = self.item(id);
             let saved = item.flow.saved.get_or_insert_default();
-            (saved.wait, saved.has_waited) = (most, is_noted);
+            (saved.wait, saved.has_waited) = (most, true);
             (item.attempts, item.error, item.ended, item.place) = (0, None, 0, place);
             self.take_back(id, 0, clock);
             self.review_successors(&self.items[&id].clone(), clock);

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use ftqueue::testing::Level;
 use ftqueue::testing::work::{ItemOptions, KeyStatus, State};
 
 use super::{Known, Line};
@@ -59,8 +58,7 @@ impl Line {
         let replaces = |id| self.items[&id].content.options().replace.is_some();
         let is_held = self.newest(key, false).is_some()
             || self.newest(key, true).is_some_and(|id| !replaces(id));
-        let is_for_versions = self.level >= Level::V0_6
-            && (self.settings.key_window > 0 || !is_held)
+        let is_for_versions = (self.settings.key_window > 0 || !is_held)
             && self.kept(key).iter().all(|(.., replaces)| *replaces);
         new.replace.is_none() || self.replaceable(key).is_none() && !is_for_versions
     }
@@ -155,7 +153,7 @@ impl Line {
     /// A kept key skips a firing only while a job with it lives.
     pub(crate) fn free_for_firing(&mut self, key: Key<'_>) {
         let has_ended = self.with_key(key).iter().all(|id| self.items[id].state == State::Dead);
-        if self.level >= Level::V0_6 && self.key_seconds() > 0 && has_ended {
+        if self.key_seconds() > 0 && has_ended {
             self.free_key(key);
         }
     }
@@ -200,7 +198,6 @@ impl Line {
     /// An item is about to be stored. Gives whether an earlier version goes on running.
     pub(crate) fn outdate(&mut self, new: &ItemOptions, source: Option<&str>) -> bool {
         let holds = [Some(false), Some(true), None].into_iter();
-        let holds = holds.filter(|it| it.is_some() || self.level >= Level::V0_6);
         let mut any_runs = false;
         for id in Vec::from_iter(holds.flat_map(|runs| self.versions(new, runs, source))) {
             self.seen.extend(source.map(|_| "letter_replaced"));
@@ -226,9 +223,7 @@ impl Line {
             old.replace.and(new.replace).is_some() && key_of(&old) == key_of(new)
         };
         let Some(own) = acked.filter(is_own).max() else { return false };
-        self.level >= Level::V0_6
-            && new.topic.is_none()
-            && (self.items[&own].is_outdated || self.has_later_version(own))
+        new.topic.is_none() && (self.items[&own].is_outdated || self.has_later_version(own))
     }
 
     fn has_later_version(&self, id: u64) -> bool {
@@ -256,8 +251,7 @@ impl Line {
     /// A job has failed, snoozed or begun to rest. A parent without live children then gives way to a later version.
     pub(super) fn remove_overtaken(&mut self, id: u64) {
         let job = &self.items[&id];
-        if self.level >= Level::V0_6
-            && job.children().is_some_and(|it| it.live == 0)
+        if job.children().is_some_and(|it| it.live == 0)
             && !(job.state == State::Dead && self.is_handled(id))
             && self.has_later_version(id)
         {
@@ -278,7 +272,7 @@ impl Line {
     pub(crate) fn replace(&mut self, id: u64) -> bool {
         let parent =
             self.items.get(&id).filter(|it| it.state != State::Dead).and_then(|it| it.flow.parent);
-        self.replaced_for.extend(parent.filter(|_| self.level >= Level::V0_6));
+        self.replaced_for.extend(parent);
         self.remove(id)
     }
 
@@ -298,7 +292,7 @@ impl Line {
 
     fn keep(&mut self, id: u64, clock: u64, pushed: Option<u64>) {
         let ItemOptions { key, key_scope, replace, .. } = self.items[&id].content.options();
-        let replaces = replace.is_some() && self.level >= Level::V0_6;
+        let replaces = replace.is_some();
         self.kept_keys.extend(key.map(|key| ((key, key_scope), (clock, pushed, replaces))));
     }
 

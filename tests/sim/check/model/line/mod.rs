@@ -16,7 +16,7 @@ use ftqueue::testing::work::{
     Content, Flow, Item, ItemAction, ItemOptions, Link, Past, QueueSummary, ReceiveExtras,
     Released, Schedule, Selection, Settings, State, TextChanges, Texts, TopicPattern,
 };
-use ftqueue::testing::{Level, Name, QueueId, Rejection, Timing};
+use ftqueue::testing::{Name, QueueId, Rejection, Timing};
 
 use self::keys::Kept;
 pub(super) use self::keys::{Key, key_of, meet};
@@ -216,7 +216,6 @@ pub(super) struct Line {
     pub(super) rate: Rate,
     pub(super) group_rates: GroupRates,
     /// That of the whole state.
-    pub(super) level: Level,
     /// By key and scope.
     kept_keys: BTreeMap<(Arc<str>, Option<Arc<str>>), Kept>,
     keeps_dead_since: u64,
@@ -249,7 +248,7 @@ pub(super) fn changed_texts(mut texts: Texts, changes: &TextChanges) -> Result<T
 }
 
 impl Line {
-    pub(super) fn new(name: Name, next_id: u64, level: Level) -> Self {
+    pub(super) fn new(name: Name, next_id: u64) -> Self {
         let (items, schedules, turns, kept_keys, settings) = Default::default();
         Self {
             name,
@@ -273,7 +272,6 @@ impl Line {
             turns,
             rate: Rate::default(),
             group_rates: GroupRates::default(),
-            level,
             kept_keys,
             keeps_dead_since: 0,
         }
@@ -285,8 +283,8 @@ impl Line {
     }
 
     pub(super) fn set(&mut self, settings: Settings, clock: u64) {
-        self.group_rates.set(&settings, (clock, self.level));
-        self.rate.set_of_queue(&self.settings, &settings, (clock, self.level));
+        self.group_rates.set(&settings, clock);
+        self.rate.set_of_queue(&self.settings, &settings, clock);
         if self.settings.keep_dead == 0 {
             self.keeps_dead_since = clock;
         }
@@ -408,7 +406,7 @@ impl Line {
             self.seen.push("wake_exempt");
             self.group_rates.pass(self.items[&id].group.as_ref());
         } else {
-            self.group_rates.serve(self.items[&id].group.clone(), (clock, self.level), lease);
+            self.group_rates.serve(self.items[&id].group.clone(), clock, lease);
         }
         // Neither a pop nor the count of `available` knows of this exemption.
         if lease > 0 && self.is_free_of_rate(id) {
@@ -416,7 +414,7 @@ impl Line {
             return;
         }
         self.seen.extend((burst_of(&self.settings) > 0).then_some("served_in_burst"));
-        self.rate.serve(&self.settings, (clock, self.level), lease);
+        self.rate.serve(&self.settings, clock, lease);
     }
 
     pub(super) fn hand_out(
@@ -448,7 +446,7 @@ impl Line {
         let counts = item.state == State::Leased
             || self.can_lease_more() && self.has_capacity(&item.group) && !overtakes;
         if counts {
-            let was_late = item.state != State::Leased && self.level >= Level::V0_5;
+            let was_late = item.state != State::Leased;
             self.lease(id, seconds.unwrap_or(item.seconds), clock);
             let item = self.item(id);
             item.ended = item.ended.saturating_sub(was_late.into());
@@ -488,7 +486,6 @@ impl Line {
         let lease = self.items[&id].lease;
         let payer = self.items[&id].group.as_ref();
         if matches!(as_what, Released::NotBegun(1..))
-            && self.level >= Level::V0_6
             && !self.is_free_of_rate(id)
             && self.items[&id].state == State::Leased
             && self.items[&id].tick == clock + u64::from(self.items[&id].seconds) + 1
@@ -583,7 +580,7 @@ impl Line {
             }
             (ItemAction::Retry | ItemAction::RetryNow, _) => return self.retry(id),
             (ItemAction::Restart, _) => return self.restart(id),
-            (ItemAction::Cancel, State::Dead) if self.level >= Level::V0_6 && item.has_failed() => {
+            (ItemAction::Cancel, State::Dead) if item.has_failed() => {
                 let told = item.error.as_deref().filter(|it| *it != "lease ended");
                 let text = told.map_or_else(
                     || "cancelled".into(),
@@ -596,7 +593,7 @@ impl Line {
                 if state == State::Dead || item.is_integer && item.lease == 0 {
                     return false;
                 }
-                let is_outdated = item.is_outdated && self.level >= Level::V0_6;
+                let is_outdated = item.is_outdated;
                 self.begin_stop(id, clock);
                 (self.item(id).error, self.item(id).ended) = (Some("cancelled".into()), 0);
                 if is_outdated && !self.outlasts_replacement(id) {
@@ -648,7 +645,7 @@ impl Line {
                 self.make_ready(id);
                 self.hold_behind_flow(id, clock);
             } else if !self.remove_outdated(id) {
-                let most = if self.level >= Level::V0_5 { 2 } else { 1 };
+                let most = 2;
                 let item = self.item(id);
                 (item.error, item.ended) = (Some("lease ended".into()), (item.ended + 1).min(most));
                 self.fail(id, 0, clock);
@@ -841,8 +838,7 @@ impl Line {
     }
 
     fn take_back(&mut self, id: u64, delay: u32, clock: u64) {
-        let (keeps_error, timing) = (self.level >= Level::V0_4, self.timing);
-        let ends = timing.filter(|_| delay > 0);
+        let ends = self.timing.filter(|_| delay > 0);
         let ends = ends.map(|it| it.time + u64::from(delay) * 1_000 - it.surplus);
         if self.items[&id].expires.zip(ends).is_some_and(|(expiry, end)| expiry <= end) {
             self.item(id).has_expired = true;
@@ -851,7 +847,7 @@ impl Line {
         let item = self.item(id);
         if item.has_expired {
             item.ended = 0;
-            item.error = Some(match item.error.take().filter(|it| keeps_error && !is_hold(it)) {
+            item.error = Some(match item.error.take().filter(|it| !is_hold(it)) {
                 Some(error) => format!("expired; last error: {error}").into(),
                 None => "expired".into(),
             });

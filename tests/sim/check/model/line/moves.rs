@@ -1,6 +1,5 @@
 //! What an item takes along to another queue.
 
-use ftqueue::testing::Level;
 use ftqueue::testing::work::{Past, Source, State};
 
 use super::{Known, Line};
@@ -53,8 +52,7 @@ impl Line {
     }
 
     pub(super) fn is_ordered(&self, item: &Known) -> bool {
-        self.level >= Level::V0_5
-            && self.settings.max_leased_per_group == 1
+        self.settings.max_leased_per_group == 1
             && item.group.is_some()
             && item.due.is_none()
             && (!item.awaits_retry() || item.holds_up_group())
@@ -75,8 +73,7 @@ impl Line {
         let can_move = |item: &Known| {
             let is_held = self.is_ordered(item)
                 && self.items.iter().any(|(id, it)| it.group == item.group && holds_up(*id, it));
-            let waits = item.state == State::Ready
-                || item.state == State::Delayed && self.level >= Level::V0_5;
+            let waits = item.state == State::Ready || item.state == State::Delayed;
             waits && !item.is_integer && !is_held
         };
         let slots = Vec::from_iter(
@@ -96,7 +93,7 @@ impl Line {
                 Known {
                     past: Past { move_time, ..Past::default() },
                     due: item.due,
-                    expires: item.expires.filter(|_| self.level >= Level::V0_5),
+                    expires: item.expires,
                     tick,
                     ends: item.ends.filter(|_| item.awaits_retry()),
                     ..item.anew()

@@ -1,6 +1,5 @@
 //! What waits for a cancelled job to stop, for a flow to end, and for a failure handler.
 
-use ftqueue::testing::Level;
 use ftqueue::testing::work::State;
 
 use super::keys::key_of;
@@ -70,7 +69,7 @@ impl Line {
         let item = &self.items[&id];
         let runs = item.state == State::Leased || item.awaits_stop();
         let is_awaited = item.live_children() > 0 && (item.group.is_some() || self.is_handled(id));
-        if self.level >= Level::V0_6 && (runs || is_awaited) {
+        if runs || is_awaited {
             self.item(id).stops_at = Some(clock + 11);
         }
     }
@@ -182,7 +181,7 @@ impl Line {
         let new = &self.items[&id];
         let (options, group) = (new.options(), new.group.clone());
         let is_fresh = new.state == State::Ready && new.lease == 0 && new.flow.parent.is_none();
-        let is_ordered = self.level >= Level::V0_6 && self.is_ordered(new);
+        let is_ordered = self.is_ordered(new);
         let is_alone = self.settings.key_window == 0 || options.replace.is_some();
         let Some(key) = key_of(&options).filter(|_| is_fresh && is_ordered && is_alone) else {
             return;

@@ -4,7 +4,7 @@ use ftqueue::testing::work::{
     By, Cause, Content, Failure, Flow, Home, JobReply, Mailbox, Save, Saved, Signal, SignalWait,
     State,
 };
-use ftqueue::testing::{Level, QueueId, Rejection};
+use ftqueue::testing::{QueueId, Rejection};
 
 use super::keys::{Key, key_of};
 use super::{Known, Line, bytes_of};
@@ -44,7 +44,7 @@ impl Known {
         saved
     }
 
-    /// It moves to this queue. `made_in` holds for what release 0.5.0 has saved.
+    /// It moves to this queue. `made_in` holds if its saves have noted no queue.
     pub(crate) fn vouch(
         &mut self,
         made_in: QueueId,
@@ -190,13 +190,13 @@ impl Line {
 
     /// Whether a flow has begun with this key, so that a schedule skips its firing.
     pub(crate) fn has_flow_with(&self, key: Key<'_>) -> bool {
-        self.level >= Level::V0_6 && self.live_with(key).iter().any(|id| self.items[id].resumes())
+        self.live_with(key).iter().any(|id| self.items[id].resumes())
     }
 
     /// A job begins to wait. A later firing of its schedule goes, unless that has begun too.
     pub(super) fn skip_overlapping_firing(&mut self, id: u64) {
         let options = self.items[&id].content.options();
-        let key = key_of(&options).filter(|_| self.level >= Level::V0_6);
+        let key = key_of(&options);
         let Some(later) = key.and_then(|key| self.live_with(key).into_iter().find(|it| *it > id))
         else {
             return;
