@@ -10,10 +10,9 @@ from stage import NAME, Stage
 from clients import BRIEF, PATIENT, Trip
 
 CONNECT, GRPC = "proxy_pass http://q0:7001;", "grpc_pass grpc://q0:7001;"
-# Python chooses its protocol by what passes.
 WAYS = {
     "Python": ("Python", CONNECT),
-    "Python-gRPC": ("Python", GRPC),
+    "Python-grpc_pass": ("Python", GRPC),
     "TypeScript": ("TypeScript", CONNECT),
     "Go": ("Go", CONNECT),
     "commands": ("commands", GRPC),
@@ -119,7 +118,7 @@ def test_python_takes_a_body_that_is_no_message_for_an_outage(stage: Stage) -> N
         asyncio.run(client.send("q", "x"))
 
 
-def test_python_splits_merged_sends_and_keeps_connect_for_many_receives(stage: Stage) -> None:
+def test_python_splits_merged_sends_beside_many_receives(stage: Stage) -> None:
     async def main() -> None:
         client = async_client(nginx(stage, "client_max_body_size 20k;"))
         waiting = [asyncio.create_task(client.receive(f"wait-{at}", wait=600)) for at in range(40)]

@@ -15,8 +15,10 @@ CURES = {
     "works": "works",
     "error 1": "turn HTTP/2 on in the proxy",
     "error 2": "let a proxy speak HTTP/2 to the replicas",
+    "error 3": "needs HTTP/1.1 up to the proxy",
 }
 _HAPROXY = "listen ftqueue\n  mode %s\n  bind :7000\n  server q0 q0:7001\n"
+_NGINX_GRPC = "server { listen 7000 %s; location / { grpc_pass grpc://q0:7001; } }"
 _NGINX = "server { listen 7000 %s; location / { proxy_pass http://q0:7001; } }"
 
 
@@ -32,7 +34,8 @@ def without(settings: str, *patterns: str) -> str:
 
 
 DEFAULTS = {
-    ("nginx", "`grpc_pass`"): "server { listen 7000 http2; location / { grpc_pass grpc://q0:7001; } }",
+    ("nginx", "`grpc_pass`, with TLS"): _NGINX_GRPC % "ssl http2",
+    ("nginx", "`grpc_pass`, with `listen … http2` and no TLS"): _NGINX_GRPC % "http2",
     ("nginx", "`proxy_pass`"): _NGINX % "",
     ("nginx", "`proxy_pass`, with TLS"): _NGINX % "ssl",
     ("nginx", "`proxy_pass`, with TLS and `http2`"): _NGINX % "ssl http2",
