@@ -20,8 +20,8 @@ from processes import Program, wait_for
 from support import BINARY, HERE, ROOT, Relay, drain, shell, stored
 
 Senders = dict[str, list[str]]
-# Release 0.5.0.
-RELEASED = "08f6389"
+# The last release, whose relays run beside new ones during an upgrade.
+RELEASED = "7c10ea0"
 HOUR = 3_600_000
 DUE = int(time.time()) * 1000 + HOUR + 250
 VALID: list[dict[str, Any]] = [

@@ -14,7 +14,7 @@ from support import BINARY, Relay, drain, stored
 SEND = "SELECT ftqueue_send('t', jsonb_build_object('order', n), queue => %s) FROM generate_series(%s::int, %s) n"
 
 
-@pytest.mark.parametrize("batch", [None, "named by a relay of 0.5.0"])
+@pytest.mark.parametrize("batch", [None, "named, but not yet on the disk"])
 def test_a_crash_undoes_nothing_that_was_sent(postgres: Postgres, client: ftqueue.Client, batch: str | None) -> None:
     # The crash comes before the relay's delete, whose commit would flush the log.
     postgres.sql("""CREATE FUNCTION hang() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(600); END';
@@ -35,6 +35,15 @@ def test_a_crash_undoes_nothing_that_was_sent(postgres: Postgres, client: ftqueu
     assert postgres.sql("SELECT count(*) FROM ftqueue_outbox") == [(1,)]
     assert drain(postgres.url)[0] == 0
     assert stored(client) == [1]
+
+
+def test_a_key_holds_within_its_task_or_topic(postgres: Postgres, client: ftqueue.Client) -> None:
+    client.subscribe("events", "*")
+    for name in ("charge", "receipt", "charge"):
+        postgres.sql("SELECT ftqueue_send(%s, key => 'order-7'), ftqueue_publish(%s, key => 'order-7')", name, name)
+    assert drain(postgres.url)[0] == 0
+    assert [job.task for job in client.list_items("default")] == ["charge", "receipt"]
+    assert [event.topic for event in client.list_items("events")] == ["charge", "receipt"]
 
 
 def test_a_silent_database_is_reported_and_left_and_holds_up_no_signal(
