@@ -66,7 +66,7 @@ def responding(response: bytes, paths: list[str], beat: bytes = BEAT, after: flo
         def do_POST(self) -> None:
             self.rfile.read(int(self.headers["content-length"]))
             paths.append(self.path.rpartition("/")[2])
-            self.close_connection = not self.path.endswith("/Check")
+            self.close_connection = not self.path.endswith(("/Check", "/CheckRelease"))
             time.sleep(after * self.close_connection)
             self.wfile.write(response if self.close_connection else beat + HEAD + b"Content-Length: 2\r\n\r\n\x08\x01")
 
@@ -323,6 +323,8 @@ def test_an_interrupt_in_the_parser_reaches_the_caller(client: Client, monkeypat
             raise interrupts.pop()
         on_header(*arguments)
 
+    # The interrupt must hit the send, and not the check before it.
+    client.status()
     caller = threading.current_thread()
     monkeypatch.setattr(connection._Reader, "on_header", interrupted)
     with pytest.raises(KeyboardInterrupt):

@@ -7,6 +7,7 @@ import re
 import subprocess
 import sys
 import tempfile
+import tomllib
 from pathlib import Path
 from typing import Any
 
@@ -72,7 +73,8 @@ def _table(calls: list[Any]) -> str:
         if call.containing_service.file.name in OF_PACKAGE:
             row = (api.option(call, "repeat"), list(api.overrides(call)))
             rows += f"    {call.name!r}: Call{row!r},\n"
-    return f"from .call import Call\n\nCALLS = {{\n{rows}}}\n"
+    release = tomllib.loads((ROOT / "clients/python/pyproject.toml").read_text())["project"]["version"]
+    return f"from .call import Call\n\nRELEASE = {release!r}\nCALLS = {{\n{rows}}}\n"
 
 
 def _service_config(calls: list[Any]) -> str:
@@ -91,7 +93,7 @@ def main() -> None:
         if sys.argv[1:] != ["--check"]:
             (ROOT / name).write_text(content)
         elif (ROOT / name).read_text() != content:
-            sys.exit(f"{name} is older than proto/: run clients/python/check.sh --generate")
+            sys.exit(f"{name} is stale: run clients/python/check.sh --generate")
 
 
 if __name__ == "__main__":

@@ -20,7 +20,7 @@ from ._plain.settings import ClientOptions
 from ._tasks.app import App, redirect_apps
 from ._tasks.worker import WorkOptions
 from .client import AsyncClient, Client
-from .errors import Unavailable
+from .errors import Unavailable, Unsupported
 
 __all__ = ["Cluster", "FakeCluster", "RunOptions", "Sent", "redirect_apps"]
 
@@ -193,6 +193,11 @@ def _serves(client: Client) -> bool:
         return bool(client.status().get("serving"))
     except Unavailable:
         return False
+    except Unsupported as error:
+        # A new cluster needs a moment for its upgrade. An older program never gets there.
+        if "waiting_for" in error.metadata:
+            return False
+        raise
 
 
 def _without_settings() -> dict[str, str]:

@@ -42,6 +42,7 @@ class Replica:
                 "cancelled": [lease for lease in it.leases if lease in store.cancelled],
                 "lost": [lease for lease in it.leases if lease not in store.cancelled and not store.holder(lease)],
             },
+            "CheckRelease": lambda _: {},
             "SendSignal": lambda it: flows.send_signal(store, it),
             "ChangeFlow": lambda it: flows.change_flow(store, it),
             "Save": lambda it: flows.save(store, self.pushes, it),

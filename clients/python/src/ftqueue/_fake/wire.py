@@ -49,6 +49,7 @@ class _Wire:
         self.unanswered = Unanswered()
         self.waits = Waits()
         self.replicas = self
+        self.is_checked = False
 
     @property
     def settings(self) -> NoReturn:

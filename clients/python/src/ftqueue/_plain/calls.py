@@ -1,6 +1,7 @@
 # Generated from proto/ by clients/python/tools/generate.py. Do not edit.
 from .call import Call
 
+RELEASE = '0.7.0'
 CALLS = {
     'QCreate': Call('REPEAT_WITH_NAME', []),
     'QDestroy': Call('REPEAT_WITH_NAME', []),

@@ -116,6 +116,20 @@ def only_grpc(endpoint: str, sign: str) -> Error:
     return errors.Unsupported(message, code="UNIMPLEMENTED", reason="CONNECT_DISABLED", outcome="not_executed")
 
 
+def of_check(error: Error, release: str) -> Error:
+    """For a call that was never sent, because the check of the cluster's release has failed with this error."""
+    is_too_old = error.code == "UNIMPLEMENTED" and error.reason != "CONNECT_DISABLED"
+    if is_too_old or error.reason == "UPGRADE_UNDER_WAY":
+        need = f"this library needs a cluster that has finished its upgrade to {release}, so upgrade the replicas first"
+        # A replica that lacks the call only says that it knows no such path.
+        message = need if "'/ftqueue.v1.Queues/CheckRelease'" in error.message else f"{need}: {error.message}"
+        error = errors.Unsupported(message, code="UNIMPLEMENTED", reason="REPLICA_TOO_OLD", metadata=error.metadata)
+    error.outcome = "not_executed"
+    if "outcome" in error.metadata:
+        error.metadata["outcome"] = error.outcome
+    return error
+
+
 def not_sent() -> Error:
     message = "the timeout passed before the request could be sent"
     return errors.Unavailable(message, code="DEADLINE_EXCEEDED", reason="NOT_SENT", outcome="not_executed")

@@ -142,7 +142,7 @@ def why_skipped(queue: str, count: int) -> str:
 
 
 def warn_of_skipped(queue: str, count: int) -> None:
-    """The calls that retry have been released with a count as their result, so they cannot raise for this."""
+    """The other jobs were retried, and the caller needs their count. So this is no error."""
     if count:
         log.warning("%s", why_skipped(queue, count))
 
@@ -237,7 +237,7 @@ def set_schedule(
 
     Args:
         cron: Minute, hour, day of month, month and day of week, such as `30 2 * * MON-FRI`; a macro such as `@daily`;
-            or an interval such as `@every 10s`.
+            or an interval such as `@every 10s` or `@every 1d12h`.
         item: Up to 32 KiB, without `delay` or `due_time`.
         time_zone: A name of the IANA database, such as `Europe/Berlin`; UTC by default.
     """
@@ -263,7 +263,9 @@ def _warn_of_shared_key(session: Session, new: Schedule) -> Steps[None]:
 
 def skip_each_other(one: NewItem, other: NewItem) -> bool:
     """Whether the jobs of two schedules in one queue share a key, although they differ."""
-    return (one.key, one.key_scope) == (other.key, other.key_scope) and one.body != other.body
+    scopes = {item.key_scope or item.headers.get("task", "") for item in (one, other)}
+    # A job without a scope shares its key with all.
+    return bool(one.key) and one.key == other.key and len(scopes - {""}) < 2 and one.body != other.body
 
 
 def store_schedule(

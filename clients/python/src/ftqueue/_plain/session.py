@@ -8,7 +8,7 @@ from typing import Any
 
 from ..errors import Denied, Error, Unavailable, Unsupported
 from . import convert, failure, pb
-from .calls import CALLS
+from .calls import CALLS, RELEASE
 from .names import Name, Names
 from .replicas import Replicas
 from .settings import Settings
@@ -44,6 +44,8 @@ class Shared:
 
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
+        # Whether the cluster has finished its upgrade to this library's release. That is never undone.
+        self.is_checked = False
         # Entries inherited through a fork stay: closing them here could disturb the parent's connections.
         self._by_process: dict[tuple[int, int], Connections] = {}
 
@@ -115,6 +117,8 @@ class Session:
         repeatable = repeatable or CALLS[method].is_repeatable(request)
         wait_ends = time.monotonic() + wait
         deadline = deadline or wait_ends + self.timeout
+        if not self.shared.is_checked and method != "CheckRelease":
+            yield from self._check_release(min(deadline, time.monotonic() + self.timeout))
         error: Error | None = None
         maybe_executed = False
         failures = refusals = 0
@@ -189,6 +193,14 @@ class Session:
         if "outcome" in error.metadata:
             error.metadata["outcome"] = error.outcome
         raise error
+
+    def _check_release(self, deadline: float) -> Steps[None]:
+        """An older replica would silently ignore what it does not know of a request."""
+        try:
+            yield from self.call("CheckRelease", pb.CheckReleaseRequest(release=RELEASE), deadline=deadline)
+        except Error as error:
+            raise failure.of_check(error, RELEASE) from None
+        self.shared.is_checked = True
 
 
 def _vagueness(error: Error) -> int:
