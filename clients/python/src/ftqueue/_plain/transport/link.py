@@ -1,5 +1,6 @@
 """The way to one replica."""
 
+import contextlib
 import copy
 import time
 
@@ -41,13 +42,10 @@ class Link:
         watch = poll.current.get() or poll.Poll()
         try:
             watch.connection = connection
-            if waits:
-                waits.holding.add(connection)
-            result = yield from self._exchange(connection, path, request, deadline)
+            with waits.holding(connection) if waits else contextlib.nullcontext():
+                result = yield from self._exchange(connection, path, request, deadline)
         finally:
             watch.connection = None
-            if waits:
-                waits.holding.discard(connection)
             connection.is_reusable &= not connection.has_hung_up
             self._pool.give(connection)
         if connection.has_hung_up and isinstance(result, Error):

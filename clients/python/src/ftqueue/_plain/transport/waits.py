@@ -13,16 +13,12 @@ _SHORTAGE = 30.0
 
 
 class Waits:
-    """Those of one client, at all replicas.
-
-    Attributes:
-        holding: The connections on which a Receive waits.
-    """
+    """Those of one client, at all replicas."""
 
     def __init__(self) -> None:
-        self.holding: set[Connection] = set()
+        self._holding: set[Connection] = set()
         self._places: set[object] = set()
-        self._lock = threading.Lock()
+        self._lock = threading.RLock()
         self._limit = self._lowered = _half_of_files()
         self._shortage_ends = 0.0
 
@@ -38,10 +34,21 @@ class Waits:
         finally:
             self._places.discard(this)
 
+    @contextlib.contextmanager
+    def holding(self, connection: Connection) -> Iterator[None]:
+        """While a Receive waits on it. Afterwards it can serve another call, which `make_room` must not end."""
+        try:
+            with self._lock:
+                self._holding.add(connection)
+            yield
+        finally:
+            with self._lock:
+                self._holding.discard(connection)
+
     def make_room(self) -> None:
         """After a replica has refused a connection: ends half of the waits, and lets no others take their places."""
         with self._lock:
-            holding = [connection for connection in self.holding.copy() if not connection.has_hung_up]
+            holding = [connection for connection in self._holding if not connection.has_hung_up]
             if not holding:
                 return
             self._lowered, self._shortage_ends = len(holding) // 2, time.monotonic() + _SHORTAGE
