@@ -324,7 +324,7 @@ def test_an_interrupt_in_the_parser_reaches_the_caller(client: Client, monkeypat
         on_header(*arguments)
 
     # The interrupt must hit the send, and not the check before it.
-    client.status()
+    client._session.shared.is_checked = True
     caller = threading.current_thread()
     monkeypatch.setattr(connection._Reader, "on_header", interrupted)
     with pytest.raises(KeyboardInterrupt):
