@@ -69,6 +69,14 @@ def test_the_scope_of_deduplication(fifo, scope, kept):
     assert queue.counts() == (kept, 0, 0)
 
 
+def test_a_deduplication_id_holds_across_tasks(fifo):
+    queue = fifo()
+    for task in ("charge", "receipt"):
+        attributes = {"task": {"DataType": "String", "StringValue": task}}
+        queue.send(task, MessageGroupId="a", MessageDeduplicationId="order-7", MessageAttributes=attributes)
+    assert queue.counts() == (1, 0, 0)
+
+
 def test_long_ids_stay_apart_and_come_back(fifo):
     queue = fifo()
     ids = ["x" * 127 + end for end in "12"]
