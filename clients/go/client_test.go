@@ -127,7 +127,7 @@ func TestAReplicaWithoutConnectIsNamedOrPassed(t *testing.T) {
 		w.Header().Set("Content-Type", "application/grpc")
 		w.Header().Set("Grpc-Status", "12")
 	}
-	other := mock(t, map[string]http.HandlerFunc{"health": grpc, "Publish": grpc})
+	other := mock(t, map[string]http.HandlerFunc{"health": grpc, "CheckRelease": grpc})
 	s := newSite(t, connect(t, other))
 	err := s.client.Publish(s.ctx, "news", nil)
 	s.is(err, ftqueue.ErrUnsupported)

@@ -84,14 +84,15 @@ func (w *Worker) whyNotReady() string {
 }
 
 // isOutage includes a refusal of a worker that has worked: a callers file or a token file can be wrong for a while.
+// A worker also waits for the end of an upgrade.
 func (w *Worker) isOutage(err error) bool {
-	return errors.Is(err, ErrUnavailable) || (w.hasStarted.Load() && shutsOut(err))
+	return errors.Is(err, ErrUnavailable) || reason(err) == tooOld || (w.hasStarted.Load() && shutsOut(err))
 }
 
 // heard notes for the probe and the next Receive how the worker's latest call has ended.
 func (w *Worker) heard(err error) {
 	isOutage := w.isOutage(err)
-	w.isShutOut.Store(isOutage && shutsOut(err))
+	w.isShutOut.Store(isOutage && (shutsOut(err) || reason(err) == tooOld))
 	w.isCutOff.Store(isOutage)
 	if isOutage {
 		w.keeper.mayHaveEnded.Store(true)

@@ -175,7 +175,7 @@ func (l *link) lost(reason, why string) *Error {
 func (l *link) refusal(response *http.Response, body []byte) *Error {
 	if speaksOnlyGRPC(response) {
 		message := "the replica at " + l.endpoint + " speaks only gRPC, but this library speaks Connect"
-		return notExecuted("unimplemented", "REPLICA_TOO_OLD", message)
+		return notExecuted("unimplemented", tooOld, message)
 	}
 	err := new(Error)
 	if json.Unmarshal(body, err) != nil || err.Reason == "" || err.Code == "" {

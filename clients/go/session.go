@@ -5,6 +5,7 @@ import (
 	secret "crypto/rand"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"ftqueue/api"
@@ -34,6 +35,7 @@ type session struct {
 	named      chan struct{}
 	idleNames  chan api.RequestName
 	unanswered unanswered
+	isChecked  atomic.Bool
 }
 
 func newSession(config *Config, tokens *tokenSource) *session {
@@ -58,7 +60,11 @@ func (s *session) Call(ctx context.Context, call api.Call, response any) error {
 	if call.Name != nil && *call.Name == nil && (push == nil || push.OneTimeName == "") {
 		execute = s.tryNamed
 	}
-	if err := execute(limited, call, response); err != nil {
+	err := s.checkRelease(limited)
+	if err == nil {
+		err = execute(limited, call, response)
+	}
+	if err != nil {
 		if err.cause = ctx.Err(); err.cause == context.Canceled {
 			err.Message = "context canceled: " + err.Message
 		}
