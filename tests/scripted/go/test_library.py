@@ -27,7 +27,7 @@ def blocks(language: str) -> list[str]:
 
 
 def test_format() -> None:
-    assert run("gofmt -d clients/go examples/go tests/scripted/go", ROOT) == ""
+    assert run("gofmt -d clients/go examples/go tests/scripted/go tests/released", ROOT) == ""
 
 
 @pytest.mark.parametrize("source", ["./...", "../../examples/go/reports/main.go"])

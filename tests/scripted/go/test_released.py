@@ -1,11 +1,18 @@
-"""The module keeps each name and signature that was released."""
+"""The module keeps the names and signatures of the last release, and finishes what that release has stored."""
 
 from pathlib import Path
 
+from ftqueue.testing import Cluster
 from test_library import LIBRARY, ROOT, run
 
-# Release 0.5.0.
-COMMIT = "08f6389"
+# Release 0.6.0.
+COMMIT = "7c10ea0"
+STORED = ROOT / "tests/released/go-0.6.0"
+# Each is an upgrade step in the changelog.
+REMOVED = [
+    "ftqueue.Config has the field Defaults string",
+    "ftqueue/api.Policy has the field PrivateResults *bool",
+]
 BEFORE = """package sample
 type Open interface{ A() }
 type Plain struct{ Kept, Retyped int }
@@ -34,7 +41,20 @@ def broken(before: Path, after: Path) -> list[str]:
 
 def test_the_released_api_is_kept(tmp_path: Path) -> None:
     run(f"git archive --output {tmp_path}/go.tar {COMMIT}:clients/go; tar -xf {tmp_path}/go.tar -C {tmp_path}", ROOT)
-    assert broken(tmp_path, LIBRARY) == []
+    assert broken(tmp_path, LIBRARY) == REMOVED
+
+
+class Restored(Cluster):
+    def start(self, replica: int, *flags: str) -> None:
+        name = ("--cluster-name", "restored")
+        run(f"{self.program} restore {STORED}/all.backup --id {replica} --data replica-{replica} {' '.join(name)}", self.folder)
+        super().start(replica, *name, *flags)
+
+
+def test_stored_flows_results_and_deploy_notes_go_on(tmp_path: Path) -> None:
+    run(f"go build -o {tmp_path}/apps {STORED}/main.go {STORED}/tasks.go", LIBRARY)
+    with Restored(1) as cluster:
+        assert run("./apps finish", tmp_path, **cluster.environment) == "ok\n"
 
 
 def test_the_comparison_finds_breaks_and_passes_additions(tmp_path: Path) -> None:
