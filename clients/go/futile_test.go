@@ -100,6 +100,20 @@ func TestAnotherTaskCanFollowWithTheKeptKeyOfAJob(t *testing.T) {
 	})
 }
 
+func TestAJobWithoutAScopeLosesNoFollowUpOfAnotherTask(t *testing.T) {
+	onBoth(t, func(s *site) {
+		s.set(api.SetQueueRequest{Policy: &api.Policy{KeepKeys: new(time.Hour)}})
+		s.task("charge", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
+			job.Then(ctx, ftqueue.NewTask[number]("receipt", ftqueue.Queue(s.queue)).With(number{}, seven, ftqueue.Delay(time.Hour)))
+			return 0, nil
+		})
+		must(s.client.API.Push(s.ctx, api.PushRequest{Queue: s.queue, Items: []api.NewItem{{Key: "7"}}}))
+		s.drain()
+		left := must(s.client.API.ListItems(s.ctx, api.ListItemsRequest{Queue: s.queue})).Items
+		s.equal([]any{len(left), left[0].Task}, []any{1, "receipt"})
+	})
+}
+
 func TestAJobWhoseSendWouldBeLostWaitsForADeployUnlessItMustNotRepeat(t *testing.T) {
 	s, _ := onFake(t)
 	lost := s.task("square", square).With(number{}, ftqueue.Key("{n}"))

@@ -86,7 +86,7 @@ func (j *Job) follow(ctx context.Context, jobs []NewJob, sibling bool) {
 		err := j.Client().prepare(ctx, &job, true)
 		// A crawl relies on the skip of a sibling.
 		if err == nil && !sibling {
-			err = j.checkOwnKey(ctx, job)
+			err = j.checkOwnKey(ctx, &job)
 		}
 		if err != nil {
 			end := refusedSend
