@@ -38,7 +38,8 @@ class App(ftqueue.App):
         await super().work(**options)
 
 
-app = App()
+# Only a named app can have a schedule.
+app = App(name="bad" if Path("changed").exists() else None)
 kept = []
 turn = threading.Lock()
 of_thread = threading.local()

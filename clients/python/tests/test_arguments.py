@@ -119,21 +119,11 @@ def test_a_value_arrives_as_it_was_sent(hint, value, plain):
     assert (arrives(hint, value), type(arrives(hint, value))) == (value, type(value))
 
 
-@pytest.mark.parametrize("hint", [Any, int, str | None, tuple[int, int], dict[int, str], "Unknown", "a note", [1], 5])
-def test_plain_arguments_keep_their_bytes_and_are_not_checked(hint):
+@pytest.mark.parametrize("hint", [Any, "Unknown", "a note", [1]])
+def test_json_without_a_usable_annotation_keeps_its_bytes(hint):
     body, headers = codec(hint).encode({"x": {1: ("ä\udc80", 1.5, None)}})
     assert body == '{"x":{"1":["ä\\udc80",1.5,null]}}'.encode()
     assert codec(hint).decode(json.loads(body), headers) == json.loads(body)
-
-
-@pytest.mark.parametrize(
-    ("hint", "value"),
-    [(UUID, str(ID)), (UUID, "seven"), (Decimal, 0.1), (Order, {"any": 1}), (set[int], [1, 1]), (Size, Size.LARGE)],
-)
-def test_json_arrives_as_json_whatever_the_annotation_says(hint, value):
-    plain = json.loads(json.dumps(value))
-    assert codec(hint).encode({"x": value})[1] == {}
-    assert (arrives(hint, value), type(arrives(hint, value))) == (plain, type(plain))
 
 
 @pytest.mark.parametrize("header", ["x", '"x"', "{}", "[" * 4000], ids=lambda header: header[:3])
@@ -154,7 +144,7 @@ def test_a_malformed_header_is_named(header):
         (tuple[UUID, UUID], (ID,), "expected 2 values"),
         (Line, Refund(Decimal(1)), "Refund fits no type"),
         (Line, {"price": Decimal(1)}, "dict fits no type"),
-        (list[int], {1}, "would change"),
+        (list[int], {1}, "set fits no type"),
         (Login, Login(password="secret"), "would change"),
     ],
 )
@@ -191,7 +181,7 @@ def test_each_annotation_counts_by_itself_also_behind_wrappers():
     for function in (task, functools.cache(task), functools.partial(task)):
         plain = {"id": str(ID), "note": "1", "tea": "1", "milk": "1"}
         decoded = Codec(function).decode(plain, {TYPED: '["id", "note", "tea", "absent", []]'})
-        assert decoded == {"id": ID, "note": "1", "tea": Decimal(1), "milk": "1"}
+        assert decoded == {"id": ID, "note": "1", "tea": Decimal(1), "milk": Decimal(1)}
 
 
 def test_pydantic_is_not_imported():

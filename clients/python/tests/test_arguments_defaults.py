@@ -26,7 +26,7 @@ New = dataclass("Line", cents=(int,), currency=(str, "EUR"))
 
 
 def task(hint):
-    return task_for(hint, defaults="0.6")
+    return task_for(hint)
 
 
 def across(old, new, value):
@@ -36,7 +36,7 @@ def across(old, new, value):
 @pytest.mark.ftqueue(replicas=1)
 def test_an_old_worker_runs_the_jobs_whose_new_field_has_its_default(cluster):
     def release(kind):
-        app = ftqueue.App(defaults="0.6")
+        app = ftqueue.App()
 
         @app.task
         def charge(job, line: kind, note: str = ""):
@@ -112,15 +112,14 @@ def test_other_jobs_do_not_grow():
     items = [
         task(Old).item(Old(cents=1)),
         task(New).item(New(cents=1, currency="USD")),
-        task_for(New).item(value),
         task(New).using(headers={"long": "x" * 4050}).item(value),
         task(lenient).item(lenient(cents=1)),
     ]
-    assert [item.headers[TYPED] for item in items] == ['["x"]'] * 5
+    assert [item.headers[TYPED] for item in items] == ['["x"]'] * 4
 
 
 def end_of_batch():
-    return ftqueue.App(defaults="0.6").task(lambda job, results: None, name="end")
+    return ftqueue.App().task(lambda job, results: None, name="end")
 
 
 def test_a_repeat_with_an_idempotency_key_is_the_same_request_after_the_default_has_changed():
@@ -144,7 +143,7 @@ def test_a_batch_notes_defaults_if_it_has_room():
 
 def test_old_code_resumes_the_steps_whose_new_field_has_its_default(ftqueue_fake):
     def release(kind):
-        app = ftqueue.App(defaults="0.6")
+        app = ftqueue.App()
 
         def reserve(fields) -> kind:
             return kind(**fields)
@@ -168,12 +167,11 @@ def test_old_code_resumes_the_steps_whose_new_field_has_its_default(ftqueue_fake
     assert "'currency'" in old.client.get_item("default", id=waiting).last_error
 
 
-@pytest.mark.parametrize("defaults", ["0.6", None])
 @pytest.mark.parametrize("line", [New(cents=1, currency="USD"), {"cents": 1, "currency": "USD"}])
-def test_a_subscriber_ignores_a_new_field_inside_an_event(ftqueue_fake, defaults, line):
-    app, got = ftqueue.App(name="audit", defaults=defaults), []
+def test_a_subscriber_ignores_a_new_field_inside_an_event(ftqueue_fake, line):
+    app, got = ftqueue.App(name="audit"), []
 
-    @app.task(topics="paid", strict=True)
+    @app.task(topics="paid")
     def audit(job, lines: list[Old]):
         got.extend(lines)
 
@@ -181,11 +179,11 @@ def test_a_subscriber_ignores_a_new_field_inside_an_event(ftqueue_fake, defaults
     for publisher in (ftqueue.App(), app):
         publisher.publish("paid", {"lines": [line]})
     ftqueue_fake.run(app, raise_errors=False)
-    assert got == ([Old(cents=1)] * 2 if defaults else [])
+    assert got == [Old(cents=1)] * 2
 
 
 def test_the_notes_of_defaults_never_fill_a_checkpoint(ftqueue_fake):
-    app = ftqueue.App(defaults="0.6")
+    app = ftqueue.App()
     row = dataclass("Row" * 30, **{name: (int, 0) for name in "abcde"})
 
     def load() -> row:

@@ -1,4 +1,4 @@
-"""What JSON alone would change: it arrives as it was sent, or the send raises or warns."""
+"""What JSON alone would change: it arrives as it was sent, or the send raises."""
 
 import collections
 import dataclasses
@@ -80,7 +80,6 @@ def test_an_object_arrives_as_it_was_sent(way, value):
         s.Locked(1),
         model(float, ser_json_inf_nan="strings")(it=float("nan")),
         model(str, pydantic.Field("", exclude=True))(),
-        Cat("not a number"),
     ],
     ids=repr,
 )
@@ -168,41 +167,16 @@ AGAINST_JSON = [
 
 
 @pytest.mark.parametrize(("hint", "value"), AGAINST_JSON)
-def test_sender_and_worker_warn_once_if_json_goes_against_the_annotation(hint, value, caplog):
-    sender, worker = task_for(hint), task_for(hint)
-    for _ in range(2):
-        assert picture(received(worker, sender.item(value))) == picture(json.loads(json.dumps(value)))
-    assert ["'x' of the task function" in each and "strict=True" in each for each in caplog.messages] == [True, True]
-
-
-@pytest.mark.parametrize(("hint", "value"), [(Any, (1,)), (list[int], (1,)), (str, Tone.LOW), (UUID | str, "a")])
-def test_json_that_fits_the_annotation_gets_no_warning(hint, value, caplog):
-    as_argument(task_for(hint), value)
-    assert not caplog.messages
-
-
-@pytest.mark.parametrize(("hint", "value"), AGAINST_JSON)
-@pytest.mark.parametrize("strict_sender", [False, True])
-def test_one_strict_side_is_enough(hint, value, strict_sender):
-    item = task_for(hint, strict=strict_sender).item(value)
-    assert picture(received(task_for(hint, strict=not strict_sender), item)) == picture(value)
+def test_json_follows_the_annotation_with_and_without_a_note(hint, value):
+    for item in (task_for(hint).item(value), NewItem(json.dumps({"x": value}))):
+        assert picture(received(task_for(hint), item)) == picture(value)
 
 
 @pytest.mark.parametrize("way", [as_argument, as_result])
 @pytest.mark.parametrize(("hint", "value"), [(UUID, str(ID)), (int, "7"), (set[UUID], [ID]), (Cat, Cat("7"))])
-def test_a_strict_send_must_fit_its_annotation(way, hint, value):
+def test_a_send_must_fit_its_annotation(way, hint, value):
     with pytest.raises(TypeError, match="fits no type"):
-        way(task_for(hint, strict=True), value)
-
-
-def test_a_task_can_differ_from_its_app():
-    strict = task_for(Tone, strict=True)
-    assert type(as_argument(strict._app.task(strict.function, name="other", strict=False), Tone.LOW)) is str
-
-
-def test_a_value_that_is_coerced_to_its_annotation_gets_a_warning(caplog):
-    assert as_argument(task_for(set[UUID]), [ID, str(ID)]) == {ID}
-    assert "arrives changed" in caplog.text
+        way(task_for(hint), value)
 
 
 def test_a_handler_needs_none_of_the_publishers_classes():
@@ -219,12 +193,6 @@ def test_an_event_without_room_for_its_notes_is_still_published(caplog):
     value = ["a" * 1_020_000, *[date(2030, 1, 2), 1] * 1800]
     assert s.new_event("topic", {"x": value}, {}).headers == {TYPED: '["x"]'}
     assert "no room" in caplog.text
-
-
-@pytest.mark.parametrize("hint", [tuple[s.Price, ...], list[s.Price | UUID]])
-def test_a_coercion_hides_no_other_change(hint):
-    with pytest.raises(TypeError, match=r"Price\.cents"):
-        task_for(hint).item([{"cents": 1}, s.Price(5)])
 
 
 def test_a_handler_can_have_a_dataclass_for_a_model():

@@ -132,18 +132,17 @@ def can_raise(value, event, in_field=False, in_model=False):
 
 
 @pytest.mark.filterwarnings("ignore:Pydantic serializer warnings")
-@pytest.mark.parametrize("options", [{}, {"strict": True}], ids=["default", "strict"])
-def test_each_value_arrives_as_it_was_sent(options):
+def test_each_value_arrives_as_it_was_sent():
     counts = collections.Counter()
     for seed in range(SEEDS):
         hint, value = case(seed)
-        task, sent = s.task_for(hint, **options), s.picture(value)
+        task, sent = s.task_for(hint), s.picture(value)
         try:
-            plain = s.picture(json.loads(json.dumps(value)))
+            json.dumps(value)
         except TypeError:
             expected = dict.fromkeys(s.WAYS, sent)
         else:
-            expected = {s.as_argument: sent, s.as_result: sent} if options else dict.fromkeys(s.WAYS, plain)
+            expected = {s.as_argument: sent, s.as_result: sent}
         for way, wanted in expected.items():
             try:
                 try:

@@ -9,8 +9,7 @@ from samples import ID, TYPED, Cat, Dog, picture, received, task_for
 
 from ftqueue import NewItem
 
-# The package of 0.4.0 wrote these.
-SINCE_0_4 = [
+WITHOUT_NOTES = [
     (Cat | Dog, Cat(1), '{"x":{"n":1}}', '["x"]'),
     (dict[int, set[UUID]], {1: {ID}}, '{"x":{"1":["00000000-0000-0000-0000-000000000007"]}}', '["x"]'),
     (tuple[s.Tone, Decimal], (s.Tone.LOW, Decimal("NaN")), '{"x":["low","NaN"]}', '["x"]'),
@@ -18,8 +17,8 @@ SINCE_0_4 = [
     (s.Price, s.Price(0), '{"x":{"cents":0}}', '["x"]'),
     (s.Patch, s.Patch(name="ä", age=18), '{"x":{"name":"ä","age":18}}', '["x"]'),
 ]
-# Workers of 0.4.0 run those whose header is an array, and leave the others.
-SINCE_0_5 = [
+# A reader that ignores notes takes those whose header is an array, and leaves the others.
+WITH_NOTES = [
     (
         s.Patch,
         s.Patch(name=None),
@@ -53,7 +52,7 @@ SINCE_0_5 = [
 ]
 
 
-@pytest.mark.parametrize(("hint", "value", "body", "header"), SINCE_0_4 + SINCE_0_5)
+@pytest.mark.parametrize(("hint", "value", "body", "header"), WITHOUT_NOTES + WITH_NOTES)
 def test_the_stored_form_is_written_and_read(hint, value, body, header):
     task = task_for(hint)
     item = task.item(value)
@@ -61,7 +60,7 @@ def test_the_stored_form_is_written_and_read(hint, value, body, header):
     assert picture(received(task, item)) == picture(value)
 
 
-def test_results_and_events_keep_all_fields_and_a_header_that_0_4_reads():
+def test_results_and_events_keep_all_fields_and_an_array_as_their_header():
     note = '{"is":"object","class":"samples:Patch","unset":["age","name"]}'
     body, headers = task_for(s.Patch)._return_codec.encode({"value": s.Patch()})
     assert body == b'{"value":{"name":null,"age":18}}'
@@ -71,12 +70,11 @@ def test_results_and_events_keep_all_fields_and_a_header_that_0_4_reads():
     assert event.headers == {TYPED: '["x",{"notes":{"x":' + note + '},"event":true}]'}
 
 
-def test_an_event_that_0_4_would_change_has_a_header_that_it_cannot_read():
+def test_an_event_that_needs_its_notes_has_an_object_as_its_header():
     assert s.new_event("topic", {"x": [s.Box(ID)]}, {}).headers[TYPED].startswith("{")
 
 
 def test_a_body_of_another_language_goes_through_the_constructor():
     body = '{"x": {"cents": 5}}'
-    assert received(task_for(s.Price), NewItem(body)) == {"cents": 5}
     assert received(task_for(s.Price), NewItem(body, headers={TYPED: '["x"]'})).cents == 500
-    assert received(task_for(s.Price, strict=True), NewItem(body)).cents == 500
+    assert received(task_for(s.Price), NewItem(body)).cents == 500

@@ -103,21 +103,18 @@ def test_a_renewal_that_comes_first_does_not_hide_the_cancellation(client):
     assert (cancelled.get(timeout=TIMEOUT), lost.get(timeout=TIMEOUT)) == ([first.lease], [second.lease])
 
 
-def test_young_leases_cost_no_call_and_an_old_replica_is_left_alone_for_a_while(monkeypatch, caplog):
+def test_young_leases_cost_no_call_and_a_refused_one_reports_nothing(monkeypatch, caplog):
     monkeypatch.setattr(_cancellations, "_EVERY", 0.02)
-    monkeypatch.setattr(_cancellations, "_IF_TOO_OLD", 2)
     asked, reports = [], []
 
-    def unknown(request):
-        asked.append((time.monotonic(), list(request.leases)))
-        refuse("UNIMPLEMENTED", "METHOD_UNKNOWN")(request)
+    def fail(request):
+        asked.append(list(request.leases))
+        refuse("INTERNAL", "INTERNAL")(request)
 
     def held():
         return {} if len(asked) > 2 else {1: time.monotonic() - 1, 2: time.monotonic()}
 
-    with Fake(CheckLeases=unknown) as old, ftqueue.Client(old.endpoint) as client:
+    with Fake(CheckLeases=fail) as replica, ftqueue.Client(replica.endpoint) as client:
         _cancellations.Cancellations(client, held, reports.append, reports.append)
-        # A refused call is tried twice.
         until(lambda: len(asked) > 2)
-    assert asked[2][0] - asked[1][0] >= 2
-    assert (asked[0][1], reports, caplog.records) == ([1], [], [])
+    assert (asked[0], reports, caplog.records) == ([1], [], [])

@@ -8,13 +8,12 @@ import threading
 import traceback
 
 import pytest
-from support import TIMEOUT, Fake, Refusal, counts, forward, until
+from support import TIMEOUT, counts, until
 from test_tasks import work_during
 
 import ftqueue
 from ftqueue._tasks import local
 from ftqueue._tasks.causes import describe
-from ftqueue.testing import Cluster
 
 pytestmark = pytest.mark.ftqueue(replicas=1)
 DAY = 86_400
@@ -98,27 +97,9 @@ def test_a_delay_out_of_range_is_no_quick_retry(client):
     assert ftqueue.Snooze(0).delay == 0
 
 
-def test_a_number_as_the_reason_gets_a_warning(caplog):
-    assert ftqueue.Retry(60).delay is None and ftqueue.Retry("busy").delay is None
-    assert caplog.messages == ["Retry(60) takes that as the reason: for a delay, write Retry(delay=60)"]
-
-
-def test_an_older_replica_gets_its_longest_delay(caplog):
-    with Cluster(replicas=1) as cluster:
-        [endpoint] = cluster.endpoints
-
-        def release(request):
-            if request.delay.seconds > DAY / 2:
-                raise Refusal("INVALID_ARGUMENT", "INVALID_FIELD")
-            return forward(endpoint, "Release", request)
-
-        cluster.client().send("default", "{}")
-        with Fake(Receive=lambda it: forward(endpoint, "Receive", it), Release=release) as older:
-            app = ftqueue.App(older.endpoint)
-            app.task(together(ftqueue.Snooze(DAY)))
-            app.run(until_empty=True)
-        assert cluster.client().get_item("default", id=1).time_left > DAY / 2 - TIMEOUT
-    assert "waits for only 12 h" in caplog.text
+def test_digits_as_the_reason_get_a_warning(caplog):
+    assert ftqueue.Retry("60").delay is None and ftqueue.Retry("busy").delay is None
+    assert caplog.messages == ["Retry('60') takes that text as the reason: for a delay, write Retry(delay=60)"]
 
 
 def test_a_test_of_a_job_that_always_snoozes_ends(cluster, client):

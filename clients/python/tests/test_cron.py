@@ -77,7 +77,9 @@ def test_a_declaration_refuses_the_same_expressions_as_the_cluster(client):
     entries = "* ? 0 1 7 8 13 24 31 60 L 5L mon FRI#L 1#6 feb x 5-1 1-5 SAT-SUN SUN-MON */0 */7 */61 2/3 1W 1,2"
     crons = ["@daily", "@Weekly ", "@often", "every hour", "", "* * * *", "0 * * * * *", "TZ=UTC @daily"]
     crons += ["CRON_TZ=Asia/Tokyo 0 3 * * *", "0 0 30 2 *", "0 0 30 2 MON", "0 0 29,30 2 *", "0 0 31 4,6 */2"]
-    intervals = "10s 1h30m 30m1h 1s1s 90m 0s 1.5s 500ms 10 1d 8784h 8785h -1s"
+    intervals = (
+        "10s 1h30m 30m1h 1s1s 90m 0s 1.5s 500ms 10 1d 8784h 8785h -1s 300d 367d 1w2d 1.5h 2days 1M 1H 1year 1x 2000ms"
+    )
     crons += ["@every", "TZ=Asia/Tokyo @every 1s", *(f"@every {each}" for each in intervals.split())]
     crons += ["* " * place + entry + " *" * (4 - place) for entry in entries.split() for place in range(5)]
 

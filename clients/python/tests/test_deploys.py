@@ -203,7 +203,7 @@ def test_a_deploy_step_leaves_the_jobs_of_a_deleted_schedule_to_the_workers(clie
 )
 def test_a_rollback_makes_up_the_firing_that_a_renamed_task_has_missed(client, cron, has_run, made_up):
     def deploy(name, cron):
-        app = ftqueue.App(name="shop", defaults="0.6")
+        app = ftqueue.App(name="shop")
         app.task(lambda job: None, name=name, cron=cron, key="nightly", group="g")
         return Worker(app)
 
@@ -357,11 +357,10 @@ def without_room(cluster, refused):
     return proxy(cluster, SetQueue=call, SetSchedule=call)
 
 
-@pytest.mark.parametrize("name", [None, "shop"])
-def test_only_a_queue_whose_limits_find_no_room_waits(cluster, client, caplog, monkeypatch, name):
+def test_only_a_queue_whose_limits_find_no_room_waits(cluster, client, caplog, monkeypatch):
     monkeypatch.setattr(release, "ROUND", 0.2)
     caplog.set_level("INFO")
-    app, rates, refused = ftqueue.App(name=name), {}, {"limited", "plain", "refused"}
+    app, rates, refused = ftqueue.App(name="shop"), {}, {"limited", "plain", "refused"}
     app.queue("limited", max_per_hour=36_000)
     app.queue("plain", lease=30)
 
@@ -398,9 +397,9 @@ def test_a_refused_schedule_is_not_stored_once_a_newer_release_runs(cluster, cli
 def test_apps_without_a_name_undo_nothing_and_keep_no_notes(client):
     first, second = ftqueue.App(), ftqueue.App()
     first.queue("default", max_attempts=3)
-    first.task(lambda job: None, name="bill", cron="0 0 29 2 *")
-    second.task(lambda job: None, name="crawl", cron="0 0 29 2 *")
+    first.task(lambda job: None, name="bill")
+    second.task(lambda job: None, name="crawl")
     for app in (first, second):
         app.run(until_empty=True)
-    assert state(client)[:2] == (["bill", "crawl"], 3)
+    assert client.get_queue("default").max_attempts == 3
     assert [queue.name for queue in client.list_queues()] == ["default"]

@@ -21,7 +21,7 @@ class Line:
 
 
 def test_each_handler_gets_the_arguments_that_it_takes(cluster):
-    app, seen, id, line = ftqueue.App(), [], uuid4(), Line(date(2027, 1, 2))
+    app, seen, id, line = ftqueue.App(name="shop"), [], uuid4(), Line(date(2027, 1, 2))
 
     @app.task(topics=["order.paid", "order.free"])
     def ship(job, order: UUID, lines: list[Line], gifts: set[UUID]):
@@ -48,7 +48,7 @@ def test_each_handler_gets_the_arguments_that_it_takes(cluster):
 
 
 def test_an_event_can_have_a_field_with_the_name_of_the_jobs_parameter(cluster):
-    app, seen = ftqueue.App(), []
+    app, seen = ftqueue.App(name="shop"), []
     app.task(lambda job, **fields: seen.append(fields), name="clashes", queue="a", topics="t")
     app.task(lambda job, /, **fields: seen.append(fields), name="takes_it", queue="b", topics="t")
     app.declare()
@@ -58,7 +58,7 @@ def test_an_event_can_have_a_field_with_the_name_of_the_jobs_parameter(cluster):
 
 
 def test_a_job_publishes_only_with_its_ack_and_hooks_see_it(cluster, client):
-    app, ends = ftqueue.App(), []
+    app, ends = ftqueue.App(name="shop"), []
 
     class Marking(ftqueue.Hook):
         @contextlib.contextmanager
@@ -93,7 +93,7 @@ def test_a_job_publishes_only_with_its_ack_and_hooks_see_it(cluster, client):
 
 @pytest.mark.parametrize("topics", [["a*"], list("abcdefghi"), ["wide"] * 100], ids=["star", "nine", "copies"])
 def test_an_event_that_would_always_be_refused_makes_its_job_dead_at_once(cluster, client, topics):
-    app = ftqueue.App()
+    app = ftqueue.App(name="shop")
     for number in range(101 if "wide" in topics else 0):
         client.subscribe(f"q{number}", "wide")
     app.task(lambda job: [job.publish(topic) for topic in topics], name="tell").send()
@@ -102,7 +102,7 @@ def test_an_event_that_would_always_be_refused_makes_its_job_dead_at_once(cluste
 
 
 def test_a_worker_empties_the_full_queue_for_which_its_jobs_wait(cluster, client):
-    app, seen = ftqueue.App(), []
+    app, seen = ftqueue.App(name="shop"), []
     app.queue("narrow", max_items=1)
     tell = app.task(lambda job, n: job.publish("t", {"n": n}), name="tell")
     app.task(lambda job, n: seen.append(n), name="hear", queue="narrow", topics="t")
@@ -113,7 +113,7 @@ def test_a_worker_empties_the_full_queue_for_which_its_jobs_wait(cluster, client
 
 @pytest.mark.parametrize("topics", ["order.paid", "order.*", "order.p*", "*", "a*b", ""])
 def test_wrong_and_overlapping_patterns_fail_at_the_decorator(topics):
-    app = ftqueue.App()
+    app = ftqueue.App(name="shop")
     app.task(lambda job: None, name="first", topics="order.*")
     app.task(lambda job: None, name="beside", topics=["order", "orders.*"])
     with pytest.raises(ValueError, match="another queue|only at its end|1 to 100 bytes"):

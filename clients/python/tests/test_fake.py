@@ -18,7 +18,7 @@ from ftqueue.testing import FakeCluster
 
 def scenario(cluster):
     """Returns all that senders, jobs and hooks have seen."""
-    app, seen = ftqueue.App(), {"sends": [], "default": [], "steps": [], "ledger": []}
+    app, seen = ftqueue.App(name="shop"), {"sends": [], "default": [], "steps": [], "ledger": []}
     app.queue("default", max_attempts=3, keep_keys=600)
     app.queue("steps", key_window=600)
 
@@ -97,7 +97,7 @@ def fake(ftqueue_fake):
 
 @pytest.fixture
 def app(fake):
-    return ftqueue.App()
+    return ftqueue.App(name="shop")
 
 
 @pytest.mark.parametrize("state", ["waiting", "running", "dead"])
@@ -185,15 +185,8 @@ def test_a_failed_job_fails_the_test(fake, app, function, limit, error):
         fake.run(app)
 
 
-def test_without_the_defaults_a_rate_holds_no_job_back(fake, app):
-    app.queue("default", rate=(1, 3600), rate_per_group=(1, 3600))
-    app.task(lambda job: None, group="g").send_many([{}] * 3)
-    fake.run(app)
-    assert [job.state for job in fake.sent()] == ["done"] * 3
-
-
 def test_a_rate_per_group_follows_the_clock(fake):
-    app, ran = ftqueue.App(defaults="0.6"), []
+    app, ran = ftqueue.App(), []
     app.queue("default", rate_per_group=(1, 3600))
     sms = app.task(lambda job, to: ran.append(to), group="{to}")
     sms.send_many({"to": to} for to in ("ada", "ada", "ada", "bob"))

@@ -8,8 +8,8 @@ import pytest
 import ftqueue
 
 
-def shop(defaults="0.6"):
-    app = ftqueue.App(name="shop", defaults=defaults)
+def shop():
+    app = ftqueue.App(name="shop")
 
     @app.task(topics="order.*")
     def bill(job, cents: int, user: UUID | None = None):
@@ -31,7 +31,7 @@ def test_a_job_or_an_event_that_does_not_fit_is_refused(ftqueue_fake):
 
 
 def test_a_publish_on_import_does_not_change_what_the_handler_gets(ftqueue_fake, monkeypatch):
-    app, got = ftqueue.App(name="shop", defaults="0.6"), []
+    app, got = ftqueue.App(name="shop"), []
 
     @app.task(topics="paid")
     def bill(job, user: "Later"):  # noqa: F821
@@ -52,7 +52,7 @@ def test_a_publish_inside_a_job_only_warns(ftqueue_fake, caplog):
 
 
 def test_a_decorator_can_supply_an_argument(ftqueue_fake):
-    app, got = ftqueue.App(name="shop", defaults="0.6"), []
+    app, got = ftqueue.App(name="shop"), []
 
     def bill(job, cents, database):
         got.append((cents, database))

@@ -102,7 +102,7 @@ def test_a_batch_gives_its_task_the_results_and_the_failures(either, app, echo, 
     either.run(app)
     end.after(echo, numbers(1, -1), allow_failures=True).after(half, numbers(Decimal(1), Decimal(1))).send(Decimal(7))
     either.run(app, raise_errors=False)
-    assert seen == [([], 0, 0, [], 0), ([1, None, Decimal("0.5"), None], 2, 1, [1, 3], 7)]
+    assert seen == [([], 0, 0, [], 0), ([1, None, Decimal("0.5"), None], 1, 1, [1, 3], 7)]
 
 
 def test_a_sender_follows_a_flow_to_its_end(either, app, echo):
@@ -267,7 +267,6 @@ MISTAKES = [
     ("input differs", lambda job, echo: job.spawn("a", echo, iter(numbers(1) * (2 if job.item.saved else 1)))),
     ("input differs", lambda job, echo: job.spawn("a", echo, iter(numbers(1) * (1 if job.item.saved else 2)))),
     ("one at a time", lambda job, echo: job.step("a", job.step, "b", int)),
-    ("inside the step", lambda job, echo: (swallow(job.step, "a", int, "x"), job.step("b", int))),
     ("went on", lambda job, echo: swallow(job.spawn, "a", echo, ({"n": 1 // n} for n in (1, 0)))),
     ("outside the step", lambda job, echo: job.step("a", job.then, echo, 1)),
     ("64 KiB", lambda job, echo: job.step("a", str, "x" * 70_000)),
@@ -297,7 +296,7 @@ def test_a_mistake_makes_the_job_dead_at_once(ftqueue_fake, app, echo, text, mis
 @pytest.mark.parametrize("swallows", [False, True])
 @pytest.mark.parametrize(("kind", "attempts"), [(OSError, 2), (ftqueue.Reject, 1)])
 def test_the_error_of_a_step_stands_if_other_calls_follow(ftqueue_fake, caplog, kind, attempts, swallows):
-    app = ftqueue.App(defaults="0.6")
+    app = ftqueue.App()
 
     def fail():
         try:
@@ -323,10 +322,9 @@ def test_the_error_of_a_step_stands_if_other_calls_follow(ftqueue_fake, caplog, 
 
 
 @pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")
-@pytest.mark.parametrize("defaults", ["0.6", None])
 @pytest.mark.parametrize("call", ["step", "spawn", "join", "fold", "sleep", "wait_for"])
-def test_a_call_without_await_is_loud(ftqueue_fake, caplog, call, defaults):
-    app = ftqueue.App(defaults=defaults)
+def test_a_call_without_await_is_loud(ftqueue_fake, call):
+    app = ftqueue.App()
     arguments = {"join": (), "sleep": (1,), "fold": ("a", [], 0, max)}.get(call, ("a", int))
 
     @app.task
@@ -339,12 +337,12 @@ def test_a_call_without_await_is_loud(ftqueue_fake, caplog, call, defaults):
     # Python's own warning must not come during another test.
     gc.collect()
     [job] = ftqueue_fake.sent(task)
-    assert job.state == ("dead" if defaults else "done")
-    assert f"job.{call}_async lacks `await`" in (job.last_error if defaults else caplog.text)
+    assert job.state == "dead"
+    assert f"job.{call}_async lacks `await`" in job.last_error
 
 
 def test_asyncio_can_await_a_call_for_its_job(ftqueue_fake):
-    app = ftqueue.App(defaults="0.6")
+    app = ftqueue.App()
 
     @app.task
     async def task(job):
@@ -360,7 +358,7 @@ def test_asyncio_can_await_a_call_for_its_job(ftqueue_fake):
 
 
 def test_a_reject_stands_although_a_step_follows_in_finally(ftqueue_fake):
-    app = ftqueue.App(defaults="0.6")
+    app = ftqueue.App()
 
     @app.task
     def task(job):

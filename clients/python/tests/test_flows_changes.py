@@ -179,8 +179,8 @@ def test_a_wait_keeps_its_deadline_when_the_job_meets_other_code(ftqueue_fake, d
     assert abs(old.client.get_item("default", id=id).saved.wait_for.end_time - deadline).total_seconds() < 60
 
 
-def release_that_scores(how, steps, defaults=None, **more_fields):
-    app, score = ftqueue.App(defaults=defaults), make_dataclass("Score", ["risk", *more_fields])
+def release_that_scores(how, steps, **more_fields):
+    app, score = ftqueue.App(), make_dataclass("Score", ["risk", *more_fields])
 
     @app.task(queue="children")
     def child(job) -> score:
@@ -199,9 +199,9 @@ def release_that_scores(how, steps, defaults=None, **more_fields):
 
 
 @pytest.mark.parametrize("how", ["join", "fold", "unread"])
-def test_a_parent_waits_for_the_code_that_has_added_a_field_to_a_result(ftqueue_fake, deploy, how):
+def test_a_parent_waits_for_the_code_that_has_removed_a_field_from_a_result(ftqueue_fake, deploy, how):
     steps = []
-    (old, parent), (new, _) = release_that_scores(how, steps), release_that_scores(how, steps, model="m2")
+    (old, parent), (new, _) = release_that_scores(how, steps, model="m2"), release_that_scores(how, steps)
     id = parent.send()
     ftqueue_fake.run_one(old, parent)
     deploy("new")
@@ -214,7 +214,7 @@ def test_a_parent_waits_for_the_code_that_has_added_a_field_to_a_result(ftqueue_
         job = ftqueue_fake.run_one(old, parent)
         assert (job.state, job.attempts) == ("delayed", 0)
         assert job.last_error.startswith("waits for a worker with other code: the value of child 0")
-        assert job.last_error.endswith("keep the old one too until its jobs are done")
+        assert "'model'" in job.last_error
     deploy("new")
     ftqueue_fake.run_one(new, parent)
     assert (parent.result(id), steps) == (1, ["step"] if how == "join" else [])
@@ -222,8 +222,8 @@ def test_a_parent_waits_for_the_code_that_has_added_a_field_to_a_result(ftqueue_
 
 @pytest.mark.parametrize("how", ["join", "fold", "batch"])
 @pytest.mark.parametrize("is_added", [True, False], ids=["added", "missing"])
-def test_with_the_defaults_a_parent_waits_only_for_a_field_that_a_result_lacks(ftqueue_fake, how, is_added):
-    releases = [release_that_scores(how, [], "0.6", **more) for more in ({}, {"model": "m2"})]
+def test_a_parent_waits_only_for_a_field_that_a_result_lacks(ftqueue_fake, how, is_added):
+    releases = [release_that_scores(how, [], **more) for more in ({}, {"model": "m2"})]
     (app, parent), (other, _) = releases if is_added else releases[::-1]
     if how == "batch":
         parent = app.task(lambda job, results: results[0].risk, name="last", keep_result=60)
@@ -257,7 +257,7 @@ def test_a_mismatch_is_final_a_day_after_the_first(ftqueue_fake, deploy, fits_in
 
 @pytest.mark.parametrize("obstacle", ["other code", "full queue"])
 def test_a_flow_that_wakes_after_days_still_waits_at_no_cost(ftqueue_fake, obstacle):
-    app, other = ftqueue.App(defaults="0.6"), ftqueue.App(defaults="0.6")
+    app, other = ftqueue.App(), ftqueue.App()
     other.task(lambda job: None, name="other")
     app.client.set_queue("seals", max_items=1)
     seal = app.task(lambda job: None, name="seal", queue="seals")
@@ -281,7 +281,7 @@ def test_a_flow_that_wakes_after_days_still_waits_at_no_cost(ftqueue_fake, obsta
 
 
 def test_a_child_has_the_arguments_of_its_call(ftqueue_fake):
-    app, query, children = ftqueue.App(defaults="0.6"), {}, []
+    app, query, children = ftqueue.App(), {}, []
     fetch = app.task(lambda job, query: query["page"], name="fetch")
     report = app.task(lambda job, results: list(results), name="report", keep_result=60)
     for query["page"] in range(3):
@@ -407,7 +407,7 @@ def long(job):
 
 @pytest.mark.parametrize("folds", [False, True])
 def test_a_retry_judges_a_join_again_and_repeats_no_step(either, folds):
-    app, broken, calls = ftqueue.App(defaults="0.6"), {1}, []
+    app, broken, calls = ftqueue.App(), {1}, []
 
     @app.task
     def child(job, n):
@@ -441,13 +441,13 @@ def test_a_retry_judges_a_join_again_and_repeats_no_step(either, folds):
 def test_a_cancelled_flow_shows_what_was_done_and_starts_anew(either, app, echo):
     starts = []
 
-    @app.task(keep_result=60, key=ftqueue.Scoped("k"), queue="parents")
+    @app.task(keep_result=60, key="k", queue="parents")
     def parent(job):
         job.step("start", starts.append, time.time())
         keyed = [echo.using(key="same").child(n) for n in range(2)]
         return job.join(job.spawn("parts", [*keyed, echo.child(2)]), allow_failures=True)
 
-    id, key = parent.send(), ftqueue.Scoped("k")
+    id, key = parent.send(), "k"
     either.run(app, queues=["parents"])
     assert parent.cancel(key=key, with_children=True) == 3
     status = parent.status(key=key)

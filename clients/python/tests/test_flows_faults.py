@@ -167,7 +167,7 @@ def test_a_child_that_is_retried_after_the_join_delays_the_ack(cluster, client, 
 
     id = end.after(child, [{}], allow_failures=True).send()
     cluster.run(app, raise_errors=False)
-    assert (runs, end.status(id).state, counts(client, "after")) == ([1, 1], "gone", (1, 0, 0, 0))
+    assert (runs, end.status(id).state, counts(client, "after")) == ([1, 0], "gone", (1, 0, 0, 0))
 
 
 def test_a_whole_flow_is_cancelled_and_retried(cluster, client, app, echo):

@@ -49,9 +49,8 @@ def test_a_job_that_returns_its_work_undone_is_dead(cluster, client):
     assert [item.attempts for item in dead] == [1] * 10
 
 
-def test_a_decorator_can_run_the_generator(cluster, client, caplog):
+def test_a_decorator_can_run_the_generator(cluster, client):
     app, seen = ftqueue.App(), []
     app.task(functools.wraps(steps)(lambda job: seen.extend(steps(job)))).send()
-    assert "the task steps wraps a generator" in caplog.text
     cluster.run(app)
     assert (seen, counts(client, "default")) == (["ran"], (0, 0, 0, 0))

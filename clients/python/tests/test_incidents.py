@@ -157,7 +157,7 @@ def test_sends_tasks_follow_ups_and_schedules_can_replace(client):
     with pytest.raises(ftqueue.InvalidRequest):
         client.send("q", "x", replace=True)
 
-    app = ftqueue.App()
+    app = ftqueue.App(name="shop")
     index = app.task(lambda job, n=0: None, name="index", queue="index", key="k", replace=True, cron="@yearly")
     app.task(lambda job: job.then(index, 3), name="edit").send()
     assert [index.send(1), index.send(2), index.using(replace=False).send(9)] == [1, 2, None]

@@ -43,7 +43,7 @@ def test_a_removal_leaves_them(client):
 
 
 def test_a_task_retries_its_dead_letter(client):
-    app = ftqueue.App(defaults="0.6")
+    app = ftqueue.App()
     app.queue("default", dead_queue="failed")
 
     def reject(job):
@@ -62,7 +62,7 @@ def test_a_task_retries_its_dead_letter(client):
 
 @pytest.mark.parametrize("dead_queue", ["", "failed"])
 def test_a_dead_job_is_outdated_once_a_later_one_with_its_key_has_succeeded(fake_or_shared, dead_queue):
-    app = ftqueue.App(defaults="0.6")
+    app = ftqueue.App()
     app.queue("default", dead_queue=dead_queue)
 
     @app.task(key="7")
@@ -82,14 +82,14 @@ def test_a_dead_job_is_outdated_once_a_later_one_with_its_key_has_succeeded(fake
 
 
 def charges(dead_queue="failed"):
-    app = ftqueue.App(name="shop", defaults="0.6")
+    app = ftqueue.App(name="shop")
     app.queue("default", dead_queue=dead_queue)
 
     def charge(job, fails=True):
         if fails:
             raise ftqueue.Reject("no")
 
-    return app, app.task(charge, key="7", topics=["order.*"]), app.task(charge, name="refund", key="7")
+    return app, app.task(charge, topics=["order.*"]).using(key="7"), app.task(charge, name="refund", key="7")
 
 
 @pytest.mark.parametrize("dead_queue", ["", "failed"])

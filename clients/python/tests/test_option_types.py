@@ -42,7 +42,6 @@ def test_of_a_send_and_an_event(ftqueue_fake, name, value, kind):
         app.publish("topic", **{name: value})
 
 
-def test_what_has_worked_still_does(ftqueue_fake, caplog):
-    task = ftqueue.App().task(mail, time_limit="30", max_attempts=3.0, priority="3")
-    assert "priority takes an int" in caplog.text
+def test_what_has_worked_still_does(ftqueue_fake):
+    task = ftqueue.App().task(mail, time_limit="30", max_attempts=3.0)
     assert task.using(priority=3, delay="30", key=None).send()

@@ -1,4 +1,4 @@
-"""Mistakes that are mended, or that get a message with their cure. test_defaults.py has those that need the switch."""
+"""Mistakes that are mended, or that get a message with their cure."""
 
 import asyncio
 import contextlib
@@ -29,7 +29,7 @@ SEND_A_NAME = "put large data into object storage or a database, and pass its na
 
 @pytest.fixture
 def app():
-    return ftqueue.App()
+    return ftqueue.App(name="shop")
 
 
 @pytest.fixture
@@ -82,16 +82,8 @@ def test_a_release_restores_the_value_beneath_an_override(shared):
     assert (policy.max_leased, policy.rate) == (7, Rate(9, 3600, burst=3))
 
 
-@pytest.mark.parametrize("settings", [{"override": True, "paused": True}, {"rate": Rate(9, 60, burst=3)}])
-def test_a_replica_that_ignores_an_override_or_a_burst_is_noticed(settings):
-    old = pb.SetQueueResponse(queue={"paused": True, "policy": {"rate": {"count": 9, "period": {"seconds": 60}}}})
-    refused = pytest.raises(ftqueue.Unsupported, match="overrides|burst")
-    with Fake(SetQueue=lambda _: old) as fake, ftqueue.Client(fake.endpoint, timeout=TIMEOUT) as client, refused:
-        client.set_queue("q", **settings)
-
-
 SHOP = """
-app = ftqueue.App(name="shop", defaults="0.6")
+app = ftqueue.App(name="shop")
 app.queue("default", max_leased=5, lease=1.5, rate=ftqueue.Rate(500, 86400, burst=50), dead_queue="failed")
 app.queue("events", max_per_hour=10)
 app.task(lambda job: None, name="report", cron="CRON_TZ=asia/tokyo 10/15 3 ? * mon", key="r", ttl=60, keep_result=60)
@@ -210,7 +202,7 @@ def test_a_delay_is_not_rounded(fake, app, error):
 
 @pytest.mark.parametrize("setting", ["rate", "rate_per_group"])
 def test_a_rate_can_have_a_burst(fake_or_shared, setting):
-    app = ftqueue.App(defaults="0.6")
+    app = ftqueue.App()
     rate, ran = Rate(500, timedelta(days=1), burst=3), []
     app.queue("default", max_leased_per_group=0, **{setting: rate})
     app.task(lambda job: ran.append(job), group="g").send_many([{}] * 5)
@@ -221,7 +213,7 @@ def test_a_rate_can_have_a_burst(fake_or_shared, setting):
         fake_or_shared.run(app)
         assert len(ran) == 5
     assert getattr(app.client.get_queue("default").policy, setting) == Rate(500, 86_400, 3) != Rate(500, 86_400)
-    # A supervisor gets it by pickle, and programs of 0.5.0 unpack it.
+    # A supervisor gets it by pickle, and programs unpack it.
     assert (pickle.loads(pickle.dumps(rate)).burst, *rate) == (3, 500, timedelta(days=1))
 
 
@@ -235,11 +227,10 @@ def test_a_schedule_can_fire_each_second(shared, app):
         app.task(lambda job: None, name="seconds", cron="*/10 * * * * *")
 
 
-@pytest.mark.parametrize("options", [{}, {"name": "shop"}, {"name": "shop", "defaults": "0.6"}])
-def test_a_renamed_cron_task_fires_while_an_old_job_holds_its_key(shared, options, caplog):
-    before, after, keys = ftqueue.App(name=options.get("name")), ftqueue.App(**options), []
-    report = before.task(lambda job: None, name="report", cron="0 3 29 2 *", key="nightly")
-    after.task(lambda job: keys.append(job.item.key), name="daily", cron="@every 1s", key="nightly")
+def test_a_renamed_cron_task_fires_while_an_old_job_holds_its_key(shared, caplog):
+    before, after, keys = ftqueue.App(name="shop"), ftqueue.App(name="shop"), []
+    report = before.task(lambda job: None, name="report", cron="0 3 29 2 *", key="nightly", key_scope="shop")
+    after.task(lambda job: keys.append(job.item.key), name="daily", cron="@every 1s", key="nightly", key_scope="shop")
     shared.run(before)
     old = report.send()
     with working(after):
@@ -280,10 +271,10 @@ def test_a_job_of_a_renamed_function(fake, app):
     assert job.state == "delayed" and "keep its name with @app.task(name='mail')" in job.last_error
 
 
-def test_a_request_that_can_never_fit_without_the_switch(fake_or_shared, app):
+def test_a_request_that_can_never_fit_is_not_split_under_a_request_id(fake_or_shared, app):
     app.client.set_queue("default", max_items=7)
-    with pytest.raises(ftqueue.Full, match='send fewer jobs at a time, or give the app defaults="0.6"'):
-        app.task(lambda job: None).send_many([{}] * 8)
+    with pytest.raises(ftqueue.Full, match="send fewer jobs at a time"):
+        app.task(lambda job: None).using(request_id="once").send_many([{}] * 8)
     assert counts(app.client, "default") == (0, 0, 0, 0)
 
 
@@ -401,17 +392,6 @@ def test_a_datetime_without_a_time_zone(fake, app):
         app.task(lambda job: None).using(due_time=datetime.now(UTC).replace(tzinfo=None)).send()
 
 
-def test_a_delay_that_is_longer_than_max_age(fake, app, caplog):
-    app.queue("default", max_age=3600)
-    remind = app.task(lambda job: None, name="remind")
-    remind.using(delay=3000).send()
-    assert not caplog.messages
-    for _ in range(2):
-        remind.using(due_time=datetime.now(UTC) + timedelta(hours=2)).send()
-    [message] = caplog.messages
-    assert "shorten its delay, or raise max_age" in message
-
-
 def test_a_worker_inside_a_server_that_handles_signals(shared, app, caplog):
     app.task(lambda job: None)
     app.run(until_empty=True)
@@ -436,7 +416,7 @@ def test_a_hook_that_suppresses_an_exception(fake, app, caplog):
 
 
 CRASHES = """import os
-app = ftqueue.App(defaults="0.6")
+app = ftqueue.App()
 def alert(job, failure, arguments):
     print(failure.task, failure.cause, arguments, flush=True)
 app.task(lambda job, page: os._exit(1), name="render", max_attempts=1, on_failure=alert)
@@ -498,15 +478,6 @@ def test_a_subclass_of_retry_without_a_delay_fails_its_attempt(fake, app, base):
     assert [(job.state, job.attempts) for job in fake.sent(app.tasks["tried"])] == [("dead", 2)]
 
 
-def test_the_group_of_a_task_with_topics(app, caplog):
-    app.task(lambda job: None, name="audit", topics="order.*")
-    app.task(lambda job, page: None, name="preview", topics="page.saved", group="{page}")
-    [warning] = [message for message in caplog.messages if "give them to publish" in message]
-    assert "task preview" in warning
-    app.task(lambda job, page: None, name="index", topics="page.made", key="{page}")
-    assert "the key, group and replace of the task index" in caplog.text
-
-
 def test_two_schedules_with_one_key_and_other_arguments(app, caplog):
     task = app.task(lambda job, tenant: None, name="sync", key="sync")
     for name, tenant in [("morning", "acme"), ("evening", "acme"), ("zenith", "zenith")]:
@@ -547,12 +518,6 @@ def test_a_time_zone_without_daylight_saving_time(app, caplog):
         "Etc/GMT+5",
         "GMT",
     ]
-
-
-def test_a_send_at_the_top_level_of_the_module(shared, tmp_path):
-    source = "app = ftqueue.App()\napp.task(lambda job: None, name='mail').send()"
-    said = command(shared, tmp_path, source, "--until-empty").stderr
-    assert "the import sends 'mail', and each worker process repeats that: put it under `if __name__" in said
 
 
 def test_a_run_at_the_top_level_of_the_module(shared, tmp_path):

@@ -36,7 +36,7 @@ import dataclasses, datetime, decimal, typing, ftqueue
 if typing.TYPE_CHECKING:
     from ftqueue import Job
     from shop import Order
-app = ftqueue.App()
+app = ftqueue.App(name="shop")
 
 @app.task(keep_result=60)
 def ship(job: Job, pets: list[Pet], day: datetime.date, order: Order | None = None) -> Order:

@@ -36,7 +36,7 @@ def start(shared, caplog):
 
 
 def shop(*tasks, name="shop", settings=None, **options):
-    app = ftqueue.App(name=name, defaults="0.6")
+    app = ftqueue.App(name=name)
     app.queue("default", **({"keep_keys": 30 * DAY} if settings is None else settings))
     for task in tasks:
         app.task(lambda job: None, name=task, **options)
@@ -66,7 +66,7 @@ def test_the_rollback_of_a_rename_warns_while_keys_are_kept(start, skip):
 
 def test_a_task_that_leaves_its_kept_keys_gets_a_warning(start, skip, caplog):
     def billing(queue):
-        app = ftqueue.App(name="shop", defaults="0.6")
+        app = ftqueue.App(name="shop")
         app.queue(queue, keep_keys=0 if queue == "plain" else 30 * DAY)
         app.task(lambda job: None, name="bill", queue=queue)
         return app
@@ -131,7 +131,7 @@ def test_what_is_no_rename(start):
 
 def test_the_check_fails_until_the_rename_is_declared(shared, tmp_path):
     def declare(task, *flags):
-        source = 'app = ftqueue.App(name="shop", defaults="0.6")\napp.queue("default", keep_keys=600)\n'
+        source = 'app = ftqueue.App(name="shop")\napp.queue("default", keep_keys=600)\n'
         return command(shared, tmp_path, f"{source}@app.task\ndef {task}(job): ...", "--declare", *flags)
 
     assert declare("bill").returncode == 0

@@ -303,7 +303,7 @@ def test_a_wrong_time_fails_at_the_decorator(keep_result):
 
 def test_older_code_reads_a_result_that_has_a_new_field(ftqueue_fake):
     def release(**fields):
-        app = ftqueue.App(defaults="0.6")
+        app = ftqueue.App()
         kind = dataclasses.make_dataclass("Quote", [(it, type(fields[it])) for it in fields])
 
         @app.task(keep_result=60)

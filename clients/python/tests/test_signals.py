@@ -266,12 +266,12 @@ def test_a_handler_loses_no_field_that_its_code_knows(ftqueue_fake, app):
     app.declare()
     sealed = {"amount": "2", "is_sealed": True}
     for bid in (sealed, NewBid(Decimal(2), is_sealed=True)):
-        body, headers = buy._codec.encode({"bid": bid, "earlier": Bid(Decimal(1))})
+        body, headers = buy._codec.encode({"bid": bid, "earlier": Bid(Decimal(1))}, checked=False)
         newer = json.loads(body)
         newer["earlier" if bid is sealed else "bid"]["new"] = 1
         buy.cancel(app.client.send("default", json.dumps(newer), headers={"task": "buy", **headers}))
     ftqueue_fake.run(app)
-    assert [it["bid"] for it in seen] == [sealed, sealed | {"new": 1}]
+    assert [it["bid"] for it in seen] == [Bid(Decimal(2)), sealed | {"new": 1}]
 
 
 def test_the_log_says_once_that_fields_of_a_signal_are_ignored(ftqueue_fake, app, caplog):

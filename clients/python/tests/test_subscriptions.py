@@ -9,7 +9,7 @@ pytestmark = pytest.mark.ftqueue(replicas=1)
 
 
 def subscriber(name, queue="default"):
-    app = ftqueue.App(name=name, defaults="0.6")
+    app = ftqueue.App(name=name)
     app.task(lambda job: None, name="notify", queue=queue, topics="paid")
     return app
 

@@ -89,23 +89,11 @@ def test_mistakes_in_a_declaration_raise_at_once(app):
         (lambda job: None, {"timelimit": 1}),
         (lambda job: None, {"cron": "0 25 * * *"}),
         (lambda job: None, {"max_attempts": -1}),
+        (lambda job: None, {"priority": 10}),
     ]:
         with pytest.raises((TypeError, ValueError)):
             app.task(function, **options)
     assert list(app.tasks) == ["taken"]
-
-
-def test_what_may_be_a_mistake_gets_a_warning_and_runs(cluster, app, caplog):
-    def annotated(job_id: int): ...
-
-    seen = []
-    app.task(annotated).send()
-    app.task(lambda to, job: seen.append(job), name="unusual").send("cook")
-    app.task(lambda job: seen.append("urgent"), name="urgent", priority=10).using(priority=9).send()
-    for word, message in zip(["'job_id'", "'to'", "priority"], caplog.messages, strict=True):
-        assert word in message
-    cluster.run(app)
-    assert sorted(seen) == ["cook", "urgent"]
 
 
 def test_the_job_can_have_another_name(caplog):
@@ -131,14 +119,14 @@ def test_arguments_arrive_as_they_were_sent(cluster, app):
     @app.task
     def first(job, order: uuid.UUID, line: Line):
         job.then(second, order, [line])
-        job.then(second.using(headers=job.item.headers), "7", [])
+        job.then(second.using(headers=job.item.headers), uuid.UUID(int=7), [])
 
     order, line = uuid.uuid4(), Line(Decimal("0.10"), datetime.now(UTC))
     first.send(order, line)
     with pytest.raises(TypeError, match="cannot send first: argument 'line'"):
         first.send(order, order)
     cluster.run(app, concurrency=1)
-    assert seen == [(str(order), order, [line]), ("7", "7", [])]
+    assert seen == [(str(order), order, [line]), (str(uuid.UUID(int=7)), uuid.UUID(int=7), [])]
 
 
 def test_plain_async_and_wrapped_functions_run_in_a_pipeline(app, client):
@@ -388,7 +376,7 @@ def test_max_backoff_slows_down_a_task_that_fails(app):
 
 
 def test_schedules_are_declared_and_pruned(client):
-    before, after = ftqueue.App(), ftqueue.App()
+    before, after = ftqueue.App(name="shop"), ftqueue.App(name="shop")
     for app in (before, after):
         report = app.task(lambda job, kind="daily": None, name="report", cron="0 3 * * *", time_zone="Europe/Berlin")
         if app is before:

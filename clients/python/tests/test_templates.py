@@ -56,11 +56,11 @@ class Page(pydantic.BaseModel):
     number: int
 
 
-def task_for(value, defaults="0.6", **options):
+def task_for(value, **options):
     def run(job, x): ...
 
     run.__annotations__["x"] = list[Mail] if isinstance(value, list) else type(value)
-    return ftqueue.App(name="shop", defaults=defaults).task(run, **options)
+    return ftqueue.App(name="shop").task(run, **options)
 
 
 UNSOUND = [
@@ -80,20 +80,13 @@ UNSOUND = [
 
 @pytest.mark.parametrize("option", ["key", "group"])
 @pytest.mark.parametrize(("value", "why"), UNSOUND)
-def test_new_defaults_refuse_an_unsound_value(option, value, why):
+def test_an_unsound_value_is_refused(option, value, why):
     task = task_for(value, **{option: "a-{x}"})
     with pytest.raises(
         TypeError, match=rf"cannot send run: its {option} has {{x}}.*{re.escape(why)}.*using\({option}="
     ):
         task.item(value)
     assert getattr(task.using(**{option: "own"}).item(value), option) == "own"
-
-
-@pytest.mark.parametrize(("value", "why"), UNSOUND)
-def test_old_defaults_keep_the_key_and_warn_once(value, why, caplog):
-    task = task_for(value, None, key="{x}")
-    assert task.item(value).key == task.using(priority=1).item(value).key == str(value)
-    assert [why in message for message in caplog.messages if "{x}" in message] == [True]
 
 
 @pytest.mark.parametrize(
@@ -116,7 +109,7 @@ def test_a_sound_or_chosen_text_passes_in_silence(template, value, caplog):
 def test_none_is_refused_only_where_it_cannot_be_meant(caplog):
     with pytest.raises(TypeError, match="its key has {x}, which is None"):
         task_for(None, key="{x}").item(None)
-    app = ftqueue.App(name="shop", defaults="0.6")
+    app = ftqueue.App(name="shop")
     hook = app.task(lambda job, id=None: None, name="hook", key="{id}")
     report = app.task(lambda job, region, day: None, name="report", key="{region}-{day}", group="{region}")
     for _ in range(2):
@@ -124,15 +117,3 @@ def test_none_is_refused_only_where_it_cannot_be_meant(caplog):
         assert (report.item(None, None).key, report.item(None, 1).group) == ("None-None", "None")
     told = ["key of the task hook has {id}", "report has {region}", "report has {day}", "group of the task report"]
     assert all(part in message for part, message in zip(told, caplog.messages, strict=True))
-
-
-@pytest.mark.parametrize("option", ["key", "group"])
-def test_using_warns_once_of_a_template_and_keeps_its_text(option, caplog):
-    task = task_for(1)
-    for text in ("order-7", '{"x": 1}', "{other}", "{xy}"):
-        task.using(**{option: text})
-    assert not caplog.messages
-    for text in ("order-{x.id}", "order-{x}"):
-        assert getattr(task.using(**{option: text}).item(1), option) == text
-    [message] = caplog.messages
-    assert f"share the {option} 'order-{{x.id}}'" in message

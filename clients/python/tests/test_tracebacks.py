@@ -61,8 +61,8 @@ def test_a_storm_is_bounded(monkeypatch):
         assert sum(len(it.text) for it in entries) <= 64 << 10
 
 
-def test_an_older_cluster_is_left_alone(caplog):
-    assert len(send(Replica(failure.too_old("replica", "the call")), ["a"], ["b"])) == 1
+def test_a_cluster_that_refuses_is_left_alone(caplog):
+    assert len(send(Replica(ftqueue.Denied("no")), ["a"], ["b"])) == 1
     assert not caplog.messages
 
 

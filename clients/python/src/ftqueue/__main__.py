@@ -10,6 +10,8 @@ from . import App, Error, Hook, Job, Send, add_hook, remove_hook
 from ._logger import enable_again
 from ._supervisor import command, logs
 
+_CURE = 'put that under `if __name__ == "__main__":`'
+
 
 def main() -> None:
     parser = _parser()
@@ -44,18 +46,18 @@ def _parser() -> argparse.ArgumentParser:
 
 
 class _DuringImport(Hook):
-    """Warns once of what belongs under the module's guard."""
+    """Finds what belongs under the module's guard."""
 
     def around_send(self, send: Send) -> contextlib.AbstractContextManager[object]:
-        return self._warn(f"sends {send.task or send.topic!r}, and each worker process repeats that")
+        if not send._request_id and not all(item.key for item in send.items):
+            raise ValueError(f"it sends {send.task or send.topic!r}, which each worker process would repeat: {_CURE}")
+        return contextlib.nullcontext()
 
     def around_job(self, job: Job) -> contextlib.AbstractContextManager[object]:
-        return self._warn("calls app.run, so jobs run without this command's flags and supervisor")
-
-    def _warn(self, mistake: str) -> contextlib.AbstractContextManager[object]:
         remove_hook(self)
         enable_again()
-        logging.getLogger("ftqueue").warning('the import %s: put it under `if __name__ == "__main__":`', mistake)
+        message = "the import calls app.run, so jobs run without this command's flags and supervisor: %s"
+        logging.getLogger("ftqueue").warning(message, _CURE)
         return contextlib.nullcontext()
 
 

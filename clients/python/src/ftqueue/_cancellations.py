@@ -9,12 +9,11 @@ from collections.abc import Callable, Mapping
 from ._plain import items, pb
 from ._plain.steps import run
 from .client import Client
-from .errors import Error, Unsupported
+from .errors import Error
 
 # In seconds. Shorter jobs cost no call.
 _AFTER = 0.5
 _EVERY = 1.0
-_IF_TOO_OLD = 60.0
 # For the holder of a lease to drop it after its own ack or release.
 _SETTLING = 0.2
 # One try gets at least a quarter of this, so that a busy replica is not taken for a failed one.
@@ -40,7 +39,6 @@ class Cancellations:
         self._session = client.with_timeout(_TIMEOUT)._session
         self._held, self._on_cancelled, self._on_lost = held, on_cancelled, on_lost
         self._lost: queue.SimpleQueue[list[int]] = queue.SimpleQueue()
-        self._silent_until = 0.0
         threading.Thread(target=self._watch, name="ftqueue-cancellations", daemon=True).start()
 
     def explain(self, lost: list[int]) -> None:
@@ -67,14 +65,10 @@ class Cancellations:
 
     def _ask(self, leases: list[int]) -> tuple[list[int], list[int]]:
         """Those that were cancelled, and the others that no longer count."""
-        if time.monotonic() < self._silent_until:
-            return [], []
         try:
             requests = (pb.CheckLeasesRequest(leases=some) for some in items.hundreds(list(dict.fromkeys(leases))))
             answers = [run(self._session.call("CheckLeases", request)) for request in requests]
-        except Error as error:
+        except Error:
             # Renewals already report a cluster that cannot be reached.
-            if isinstance(error, Unsupported):
-                self._silent_until = time.monotonic() + _IF_TOO_OLD
             return [], []
         return [it for answer in answers for it in answer.cancelled], [it for answer in answers for it in answer.lost]

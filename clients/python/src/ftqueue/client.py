@@ -40,9 +40,6 @@ class BaseClient:
         """Seconds for which `Task.send_many` waits until workers make room for its next job."""
         return self._session.timeout
 
-    def _note_new_defaults(self) -> None:
-        """An app with `defaults` has declared through this client. Only a fake cluster acts on that."""
-
     def with_timeout(self, timeout: Seconds) -> Self:
         """A view of this client with another timeout. Both share their connection."""
         if not convert.seconds(timeout) > 0:

@@ -11,20 +11,6 @@ Change = Literal["retry", "retry_now", "cancel", "remove"]
 T = TypeVar("T")
 
 
-class Scoped(str):
-    """A key that holds only within its task or topic: `Scoped("7")` is stored as `NAME:7`.
-
-    All jobs of a queue share its plain keys. `Client.send` knows no task, so there it is plain too.
-    """
-
-    __slots__ = ()
-
-
-def key_within(scope: str, key: str) -> str:
-    """The key that is stored for the task or topic with this name."""
-    return f"{scope}:{key}" if key and isinstance(key, Scoped) else key
-
-
 class ItemOptions(TypedDict, total=False):
     """The options of an item. `NewItem` explains them."""
 
@@ -46,8 +32,7 @@ class NewItem:
 
     Attributes:
         body: At most 1 MiB. Text is sent as UTF-8.
-        headers: At most 16. With the body, they can have 1 MiB and 4 KiB. Until all replicas run 0.4.0, they can have
-            4,096 bytes in all.
+        headers: At most 16. With the body, they can have 1 MiB and 4 KiB.
         group: Up to 100 bytes. Groups take turns. By default a group runs one item at a time, in order.
         key: Up to 100 bytes. The item is skipped if another one with this key waits in the queue.
         replace: If the item that waits with this key has `replace` too, that one is removed, and this one is stored.
@@ -55,10 +40,10 @@ class NewItem:
         delay: It is handed out no sooner than this after the push: up to 366 days.
         due_time: The same as a time, which must have a time zone. Not together with `delay`.
         ttl: It is dead if no worker has it this long after it is due.
-        key_scope: Up to 100 bytes. Jobs of two different scopes neither skip nor replace each other. A job without a
-            scope shares its key with all. It has no effect without a key, or until all replicas run 0.6.0.
+        key_scope: Up to 100 bytes. Jobs of two different scopes neither skip nor replace each other. By default it is
+            the topic, or else the header `task`. A job with none of these shares its key with all scopes.
         max_age: It is removed this long after its push, unless a worker has it: 1 s to 366 days. Not together with
-            `ttl`. It has no effect until all replicas run 0.6.0.
+            `ttl`.
     """
 
     body: bytes | str
@@ -237,8 +222,9 @@ class Item:
         topic: The topic to which it was published; empty if it was pushed.
         source: Where it died, if the setting `dead_queue` has brought it here.
         move_time: When `move_items` last moved it.
+        due_time: For a task's job from a declared schedule, it is in that schedule's time zone.
         suspect: Its last two attempts both ended with their leases. It may be what crashes its workers.
-        max_attempts: For a received item, its queue's limit; 0 for none. None from a replica before 0.5.0.
+        max_attempts: For a received item, its queue's limit; 0 for none.
         task: Its header `task`, or for a listed job of Celery, Celery's name for it. Empty if it has neither.
         saved: Its checkpoint, progress and children; None if it has never saved.
         child: Another job has started it.
@@ -446,7 +432,7 @@ class Overrides:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Queue:
-    """A queue's settings and counts. A replica of release 0.2.0 gives no `policy`, and 0 for `bytes`."""
+    """A queue's settings and counts."""
 
     name: str
     queue_id: int

@@ -5,28 +5,24 @@ import contextlib
 import itertools
 import math
 import time
-import zoneinfo
 from collections.abc import Iterator
-from datetime import UTC, date, datetime, timedelta, tzinfo
+from datetime import date, datetime, timedelta
 
 from .._plain import pb
-from .._tasks.cron import Timetable, check_cron
+from .._tasks.cron import Timetable, check_cron, zone_named
 from .._tasks.schedules import MARK
 from ..errors import Full
 from . import checks
 from .pushes import Pushes
-from .store import Store
+from .store import Store, scope_of
 
 # A test that skips a month must not drown in the jobs of a schedule for each minute.
 _MOST_FIRINGS = 100
 
 
 class Calendar:
-    """It fires nothing until `is_on` is set, because the tests of an app without `defaults` expect that."""
-
     def __init__(self, store: Store, pushes: Pushes) -> None:
         self._store, self._pushes = store, pushes
-        self.is_on = False
         # The time at which the fake's clock showed 0.
         self._origin = time.time()
         # Each advance of the clock, and by schedule how many of them it has had.
@@ -49,7 +45,7 @@ class Calendar:
 
     def fire(self) -> None:
         due: list[tuple[float, pb.Schedule]] = []
-        for queue in self._store.queues.values() if self.is_on else ():
+        for queue in self._store.queues.values():
             for schedule in queue.schedules.values():
                 place, table = (schedule.queue, schedule.name), check_cron(schedule.cron, schedule.time_zone)
                 for span in self._spans[self._had[place] :]:
@@ -60,7 +56,7 @@ class Calendar:
 
     def _push(self, schedule: pb.Schedule, at: float) -> None:
         store, last_id = self._store, self._store.queues[schedule.queue].last_id
-        key, scope = schedule.item.key, schedule.item.key_scope
+        key, scope = schedule.item.key, scope_of(schedule.item)
         live = [it for it in store.with_key(schedule.queue, key, scope) if it.status != "dead"] if key else []
         if not live:
             store.queues[schedule.queue].free(key, scope)
@@ -78,7 +74,7 @@ def times(table: Timetable, after: float, until: float) -> Iterator[float]:
     if table.every:
         yield from range(int(until // table.every) * table.every, math.floor(after), -table.every)
         return
-    zone = _zone(table.zone)
+    zone = zone_named(table.zone)
     day, first = (datetime.fromtimestamp(it, zone).date() for it in (until, after))
     # When clocks go back, only a cron for all hours fires in both passes.
     clock = list(itertools.product(table.hours, table.minutes, (0, 1) if len(table.hours) == 24 else (0,)))
@@ -95,15 +91,3 @@ def _has(table: Timetable, day: date) -> bool:
     weeks = ("", str((day.day + 6) // 7), "L" if left < 7 else "")
     by_weekday = any((day.isoweekday() % 7, week) in table.weekdays for week in weeks)
     return day.month in table.months and (by_number and by_weekday if table.needs_both else by_number or by_weekday)
-
-
-def _zone(name: str) -> tzinfo:
-    if name.upper() == "UTC":
-        return UTC
-    try:
-        return zoneinfo.ZoneInfo(name)
-    except zoneinfo.ZoneInfoNotFoundError:
-        # The cluster ignores case.
-        return zoneinfo.ZoneInfo(
-            next((it for it in zoneinfo.available_timezones() if it.lower() == name.lower()), name)
-        )

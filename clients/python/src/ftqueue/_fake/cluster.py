@@ -15,9 +15,11 @@ from .._plain.replicas import Replicas
 from .._plain.steps import run
 from .._tasks import outcome, register, results
 from .._tasks.app import App, redirect_apps
+from .._tasks.chains import check_chain
 from .._tasks.events import matches
 from .._tasks.job import FlowError, Job
 from .._tasks.local import Local
+from .._tasks.misfit import mistaken
 from .._tasks.runner import task_of
 from .._tasks.settle import _MOST_AT_ONCE
 from .._tasks.task import Task
@@ -77,7 +79,7 @@ class FakeCluster:
             raise TypeError(f"expected a task, not {task!r}")
         self._caller.flush()
         if getattr(task, "topics", None) or (isinstance(task, Task) and self._may_fire(task)):
-            task._app.declare()
+            self._declare(task._app)
         internal = (results.queue_of(""), register.PREFIX)
         jobs = [each for each in self._store.entries if not each.item.queue.startswith(internal)]
         # A dead letter is listed where it died.
@@ -92,8 +94,8 @@ class FakeCluster:
     def advance(self, time: Seconds) -> None:
         """Moves the clock of delays, sleeps, timeouts, retries, rates and all that expires.
 
-        It runs no job, and Python's clocks stay as they are. For an app with `defaults`, it fires schedules, each for up
-        to its last 100 times.
+        It runs no job, and Python's clocks stay as they are. It fires schedules, each for up to its
+        last 100 times.
         """
         if not convert.seconds(time) >= 0:
             raise ValueError(f"the clock can only move forward, not by {time!r}")
@@ -143,15 +145,19 @@ class FakeCluster:
 
     def _may_fire(self, task: Task[Any]) -> bool:
         declared = task._app._declared
-        return task._app.client is self._client and declared.has_new_defaults and bool(declared.schedules(task.queue))
+        return task._app.client is self._client and bool(declared.schedules(task.queue))
+
+    def _declare(self, app: App) -> None:
+        """Its schedules then fire for the time that has passed."""
+        app.declare()
+        with self._replica.lock:
+            self._replica.calendar.fire()
 
     def _prepare(self, app: App | None) -> App:
         app = self._caller.prepare(app)
         if app.client is not self._client:
             raise RuntimeError("the app does not send to this fake cluster: use it inside `with`, and no other cluster")
-        app.declare()
-        # The tests of an app of 0.5.0 can rely on a fake that ignores rates.
-        self._store.applies_rates = app._declared.has_new_defaults
+        self._declare(app)
         self._caller.flush()
         self._unblock()
         return app
@@ -224,11 +230,14 @@ class FakeCluster:
             not_begun=back.not_begun,
         )
 
-    def _succeeded(self, job: Job) -> Error | None:
+    def _succeeded(self, job: Job) -> Exception | None:
         """Returns the refusal of its follow-ups, if that is final."""
         ending = job._ending or Ending()
         results = {job.item.lease: ending.result} if ending.result else {}
         try:
+            if mistake := run(check_chain(self._client._session, job)):
+                self._release(job, outcome.raised(job, mistaken(job, mistake)))
+                return mistake
             if not ending.is_done:
                 if back := run(pause(self._client._session, job, ending)):
                     self._release(job, back)

@@ -11,6 +11,7 @@ from typing import Any
 
 from .._flows.values import ON_FAILURE
 from .._plain import convert, pb
+from .._tasks.limits import shortened
 from ..errors import LeaseLost, NotFound
 from .queue import Queue, share_key
 
@@ -19,6 +20,11 @@ CAUSES = ("", "failed", "expired", "cancelled")
 
 def unsupported(what: str) -> NotImplementedError:
     return NotImplementedError(f"the fake cluster cannot {what}: use a real one, such as the fixture ftqueue_cluster")
+
+
+def scope_of(new: pb.NewItem, topic: str = "") -> str:
+    """The scope that a cluster gives to the job's key."""
+    return shortened(new.key_scope or topic or new.headers.get("task", "")) if new.key else ""
 
 
 @dataclasses.dataclass(eq=False)
@@ -114,7 +120,6 @@ class Store:
 
     def __init__(self) -> None:
         self.now = 0.0
-        self.applies_rates = True
         self.entries: list[Entry] = []
         self.queues: dict[str, Queue] = {}
         # The jobs that have waited, by queue, group and key.
@@ -165,7 +170,8 @@ class Store:
         raise LeaseLost("the lease no longer counts", code="ABORTED", reason="LEASE_LOST", outcome="executed")
 
     def new_entry(self, new: pb.NewItem, topic: str) -> Entry:
-        same = {name: getattr(new, name) for name in ("headers", "group", "key", "key_scope", "priority", "replace")}
+        same = {name: getattr(new, name) for name in ("headers", "group", "key", "priority", "replace")}
+        same["key_scope"] = scope_of(new, topic)
         item, now = pb.Item(body=new.body or new.text.encode(), topic=topic, **same), time.time()
         delay = new.due_time.ToNanoseconds() / 1e9 - now if new.HasField("due_time") else convert._length(new.delay)
         item.push_time.FromMilliseconds(round(now * 1000))
@@ -292,7 +298,7 @@ class Store:
         return [each for each in found if not self._waits_for_jobs(each)]
 
     def allowed_at(self, entry: Entry) -> float:
-        by_rate = self.queues[entry.item.queue].allows_at(self._rated_group(entry)) if self.applies_rates else 0
+        by_rate = self.queues[entry.item.queue].allows_at(self._rated_group(entry))
         return max(entry.due, by_rate, entry.deadline if entry.waits_for_signal else 0)
 
     def _rated_group(self, entry: Entry) -> str:

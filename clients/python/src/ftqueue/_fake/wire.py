@@ -31,11 +31,6 @@ class FakeClient(Client):
         """No worker runs meanwhile."""
         return 0
 
-    def _note_new_defaults(self) -> None:
-        with self._replica.lock:
-            self._replica.calendar.is_on = True
-            self._replica.calendar.fire()
-
     def __repr__(self) -> str:
         return "<client of a fake cluster>"
 

@@ -64,12 +64,9 @@ def is_in_flow(job: Job) -> bool:
 def conclude(task: Task[Any], job: Job, value: object) -> Steps[None]:
     """The function has returned this value."""
     for call in job._unawaited():
-        why = f"a call of job.{call.__name__} lacks `await`, so it did nothing"
-        if task._app._declared.has_new_defaults:
-            # Otherwise Python would warn too, whenever the traceback is freed.
-            call.close()
-            raise FlowError(why)
-        log.error("%r: %s", job, why)
+        # Otherwise Python would warn too, whenever the traceback is freed.
+        call.close()
+        raise FlowError(f"a call of job.{call.__name__} lacks `await`, so it did nothing")
     version = 0
     # A dead letter brings its checkpoint to a handler that has other code.
     if job._flow or (job.item.saved and not job.item.source):
@@ -86,7 +83,7 @@ def _flow_of(job: Job) -> Parent:
 
 
 def _result(task: Task[Any], job: Job, value: object) -> bytes:
-    fields: dict[str, Any] = {"child": job._label} | pack(task._return_codec, value, f"the child {task.name}")
+    fields: dict[str, Any] = {"child": job._label} | pack(task._return_codec, value, f"the child {task.name}", job.item)
     if job._siblings:
         fields["siblings"] = sum(map(len, job._siblings.values()))
     if job._label.endswith("+"):

@@ -12,8 +12,9 @@ from .._json.notes import to_text
 from .._json.tags import tagged, untagged
 from .._tasks.arguments import RETURNED, TYPED, ReturnCodec, with_defaults, without_defaults
 from .._tasks.job import FlowError
-from ..values import SignalWait
-from .values import MAX_SAVED
+from ..values import Item, SignalWait
+from . import unchecked
+from .values import CHECKED, MAX_SAVED, to_object
 
 Entry = dict[str, Any]
 _FORMAT = 1
@@ -33,6 +34,7 @@ class Log:
 
     Attributes:
         size: The bytes of the latest checkpoint.
+        is_checked: False for a flow that `unchecked` describes.
     """
 
     def __init__(self, checkpoint: bytes, code: Callable[[], str]) -> None:
@@ -40,6 +42,7 @@ class Log:
         self._is_foreign, self._entries, self._cursor = entries is None, entries or [], 0
         self._checkpoint, self._code, self.size = checkpoint, code, len(checkpoint)
         whole = to_object(checkpoint)
+        self.is_checked = not checkpoint or CHECKED in whole
         self._writer, since, kept = whole.get("code"), whole.get("mismatch"), whole.get("kept")
         self.mismatch = since if type(since) is int and 0 < since < 1 << 53 else None
         # The steps that have followed a join which is judged again.
@@ -94,7 +97,8 @@ class Log:
             self._append(entry)
         self._writer, self.mismatch = self._code(), None
         kept = {"kept": self._kept} if self._kept else {}
-        whole = {"flow": _FORMAT, "code": self._writer, "log": self._entries, **kept}
+        checked = {CHECKED: True} if self.is_checked else {}
+        whole = {"flow": _FORMAT, "code": self._writer, **checked, "log": self._entries, **kept}
         if len(checkpoint := to_bytes(whole)) > MAX_SAVED:
             # These notes only help after a rollback, so they must not kill the job.
             for each in self._entries:
@@ -143,20 +147,20 @@ def title(entry: Entry) -> str:
     return f"{entry.get('call')} {entry['name']!r}" if entry.get("name") else f"{entry.get('call')}"
 
 
-def pack(codec: ReturnCodec, value: object, of: str) -> Entry:
-    """The fields `value` and `typed`."""
+def pack(codec: ReturnCodec, value: object, of: str, job: Item) -> Entry:
+    """The fields `value` and `typed`, for a value that this job has made."""
     try:
-        body, headers = codec.encode({RETURNED: value})
+        body, headers = unchecked.write_value(codec, value, job)
     except (TypeError, ValueError, RecursionError) as error:
-        advice = "A value that is not JSON needs a function with a return annotation"
+        advice = "A value must fit its function's return annotation, and needs one unless it is JSON"
         raise FlowError(f"cannot store the value of {of}: {error}. {advice}") from None
     return to_object(body) | ({"typed": headers[TYPED]} if headers else {})
 
 
-def keep(entry: Entry, codec: ReturnCodec, value: object, *, notes_defaults: bool) -> None:
+def keep(entry: Entry, codec: ReturnCodec, value: object, job: Item) -> None:
     """`pack` for a value that only this job reads. So common classes need no annotation."""
     try:
-        fields = pack(codec, value, title(entry))
+        fields = pack(codec, value, title(entry), job)
     except FlowError as error:
         try:
             plain, tags = tagged(value)
@@ -165,14 +169,14 @@ def keep(entry: Entry, codec: ReturnCodec, value: object, *, notes_defaults: boo
             raise error from None
         if not tags:
             raise
-    if notes_defaults and "typed" in fields:
+    if "typed" in fields:
         fields["typed"] = with_defaults(fields["typed"], {RETURNED: value})
     for name in ("typed", "tags"):
         entry.pop(name, None)
     entry |= fields
 
 
-def unpack(codec: ReturnCodec | None, fields: Entry, of: str, *, drops_unknown: bool = False) -> Any:
+def unpack(codec: ReturnCodec | None, fields: Entry, of: str, *, is_checked: bool, drops_unknown: bool = False) -> Any:
     # A change that the function makes to the value must not reach the next checkpoint.
     value = copy.deepcopy(fields.get(RETURNED))
     headers = {TYPED: typed} if isinstance(typed := fields.get("typed"), str) else {}
@@ -181,6 +185,8 @@ def unpack(codec: ReturnCodec | None, fields: Entry, of: str, *, drops_unknown: 
             return untagged(value, fields["tags"])
         if not codec:
             return value
+        if not is_checked and not headers:
+            return unchecked.read_value(codec, value)
         return (codec.decode_known if drops_unknown else codec.decode)({RETURNED: value}, headers)[RETURNED]
     except (*MISFITS, LookupError) as error:
         raise Mismatch(f"the value of {of} does not fit its annotation: {error}") from error.__cause__
@@ -188,12 +194,3 @@ def unpack(codec: ReturnCodec | None, fields: Entry, of: str, *, drops_unknown: 
 
 def to_bytes(plain: object) -> bytes:
     return to_text(plain).encode(errors="backslashreplace")
-
-
-def to_object(data: bytes) -> Entry:
-    """Empty unless it is a JSON object."""
-    try:
-        plain = json.loads(data)
-    except (ValueError, RecursionError):
-        return {}
-    return plain if isinstance(plain, dict) else {}

@@ -48,7 +48,6 @@ class Flow:
         self._task, self._job, self._session = task, job, task._app.client._session
         self._log = Log(job.item.saved.checkpoint if job.item.saved else b"", lambda: fingerprint(task.function))
         self.saver = Saver(self._session, job.item)
-        self._has_new_defaults = task._app._declared.has_new_defaults
         self._names: set[str] = set()
         # The call in progress, and the one that the user's code has failed in.
         self._current: Entry | None = None
@@ -71,7 +70,7 @@ class Flow:
                 with self._without_follow_ups(entry):
                     value = call()
                 run(self._keep(entry, function, value))
-            return unpack(self._codec(function), entry, title(entry))
+            return self._value(ReturnCodec(function), entry)
 
     async def step_async(self, name: str, function: Callable[..., object], call: Callable[[], object]) -> Any:
         with self._calling("step", name) as entry:
@@ -80,7 +79,7 @@ class Flow:
                 with self._without_follow_ups(entry):
                     value = await made if inspect.isawaitable(made := call()) else made
                 await run_async(self._keep(entry, function, value))
-            return unpack(self._codec(function), entry, title(entry))
+            return self._value(ReturnCodec(function), entry)
 
     def ending_after(self, error: BaseException) -> Ending | None:
         """The function has raised this. Returns how the job goes on, or None if the error stands."""
@@ -117,7 +116,7 @@ class Flow:
 
     def _keep(self, entry: Entry, function: Callable[..., object], value: object) -> Steps[None]:
         check_ran(value, f"{self._task.name}'s {title(entry)}")
-        keep(entry, self._codec(function), value, notes_defaults=self._has_new_defaults)
+        keep(entry, ReturnCodec(function), value, self._job.item)
         yield from self._save_step(entry)
 
     def _save_step(self, entry: Entry, **fields: Any) -> Steps[None]:
@@ -126,8 +125,8 @@ class Flow:
         if resets:
             self._job._stepped()
 
-    def _codec(self, function: Callable[..., object]) -> ReturnCodec:
-        return ReturnCodec(function, self._task.name, strict=self._task._strict)
+    def _value(self, codec: ReturnCodec, entry: Entry) -> Any:
+        return unpack(codec, entry, title(entry), is_checked=self._log.is_checked)
 
     @contextlib.contextmanager
     def _calling(self, call: str, name: str) -> Iterator[Entry]:
@@ -174,7 +173,7 @@ class Flow:
         if self._current:
             raise FlowError(f"{title(new)} began during {title(self._current)}: a job makes these calls one at a time")
         if self._failed and self._failed != new:
-            if self._step_error is not None and self._has_new_defaults:
+            if self._step_error is not None:
                 why = f"skips {title(new)}, because {title(self._failed)} has failed: {_INSTEAD}"
                 log.warning("%r %s", self._job, why)
                 self._end(_AfterFailure(f"the job {why}"))

@@ -1,6 +1,5 @@
 """The input of a spawn: where a run resumes in it, and whether it is still the same."""
 
-import hashlib
 import itertools
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Sized
 from typing import Any, NamedTuple
@@ -26,9 +25,11 @@ class Child(NamedTuple):
     given: NewChild[Any] | None = None
 
     @classmethod
-    def of(cls, new: NewChild[Any]) -> "Child":
-        if isinstance(new._item, str):
-            raise TypeError(new._item)
+    def of(cls, new: NewChild[Any], checked: bool = True) -> "Child":
+        """Raises as `Task.send` does. Without `checked`, only if the child cannot be stored."""
+        if new._refusal and (checked or not new._item):
+            raise new._refusal
+        assert new._item
         return cls(new._task.queue, new._task.name, new._item, new)
 
 
@@ -51,7 +52,8 @@ class Input:
         self._entry, self._given, self._make = entry, given, make
         self._rest = iter(given if isinstance(given, Iterable) else given(0))
         if "sent" not in entry:
-            entry.update(sent=0, checked=max(window, _LEAST_CHECKED), head="", last="", ended=False, fields=[0, "", ""])
+            # A worker of 0.6.0 needs `head`, and can get the job during the upgrade.
+            entry.update(sent=0, checked=max(window, _LEAST_CHECKED), head="", ended=False, fields=[0, "", ""])
         self._check()
         self.next = self._read()
         if isinstance(given, Sized) and entry.setdefault("total", len(given)) != len(given):
@@ -75,7 +77,7 @@ class Input:
     def _check(self) -> None:
         sent, head, last = self._entry["sent"], Fields(), Fields()
         match self._entry.get("fields"):
-            # A worker of 0.5.0 writes none, and does not update them. Then only the count is checked.
+            # A stored entry can lack them, or have outdated ones. Then only the count is checked.
             case [count, *texts] if count == sent and len(texts) == 2:
                 earlier = [Fields(text) for text in texts]
             case _:
@@ -116,24 +118,16 @@ def counted(entry: Entry, children: list[Child]) -> Entry:
     """The entry once these children are sent too."""
     if not children:
         return entry
-    sent, head = entry["sent"] + len(children), entry["head"]
+    sent = entry["sent"] + len(children)
     fields, last = Fields(entry["fields"][1]), Fields()
     for child in children[: max(entry["checked"] - entry["sent"], 0)]:
-        head = _hash(child, head)
         _add(fields, child)
     if sent > entry["checked"]:
         _add(last, children[-1])
-    return entry | {"sent": sent, "head": head, "last": _hash(children[-1]), "fields": [sent, str(fields), str(last)]}
+    return entry | {"sent": sent, "fields": [sent, str(fields), str(last)]}
 
 
 def _add(fields: Fields, child: Child) -> None:
     # Not the options: a due time or a trace id differs in each run.
     new = child.given
     fields.add(child.task, child.item.body, set(defaulted(new._task._named(new._args, new._kwargs))) if new else ())
-
-
-def _hash(child: Child, before: str = "") -> str:
-    """What a worker of 0.5.0 checks. It can get the job during an upgrade or after a rollback."""
-    body = child.item.body
-    data = f"{before} {child.task} ".encode() + (body.encode() if isinstance(body, str) else body)
-    return hashlib.blake2b(data, digest_size=8).hexdigest()

@@ -2,25 +2,32 @@
 
 import bisect
 import dataclasses
+import functools
 import logging
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import Any
+from typing import Any, cast
 
 from .._plain.steps import Steps
 from .._tasks.arguments import ReturnCodec
 from .._tasks.hooks import Send, around_send
 from .._tasks.job import FlowError, Job, Reject
+from .._tasks.misfit import LONGEST_OFFER, next_offer
+from .._tasks.options import Mistake
+from .._tasks.stubs import has_code
 from .._tasks.task import Task
+from ..errors import Denied
 from ..values import ChildResult, Failure, NewItem, ResultPage
-from .checkpoint import Entry, Mismatch, UnfitResult, keep, title, to_object, unpack
+from .checkpoint import Entry, Mismatch, UnfitResult, keep, title, unpack
 from .inputs import Child, Input, counted
 from .protocols import NewChild, Spawnable, Spawned
-from .values import LABEL, Ending, Joined, SpawnOptions
+from .values import LABEL, Ending, Joined, SpawnOptions, to_object
 from .waiter import Waiter
 
 log = logging.getLogger("ftqueue")
 _WINDOW = 10_000
+# No result has a higher number. A page after it has only the counts of the children, and needs no further permission.
+_PAST_ALL = 1 << 62
 _OF_A_PARENT = re.compile(r"[0-9]+ of its children failed")
 _LABELS = re.compile(r"([0-9]{1,19})(\+?)")
 
@@ -40,8 +47,9 @@ class Parent(Waiter):
         # The labels that the next join covers, and the names of their spawns.
         self._labels = range(0)
         self._spawns: list[str] = []
-        # From which label on each codec reads the results.
-        self._codecs: list[tuple[int, ReturnCodec | None]] = []
+        # From which label on the children have each task. It is None if the app lacks it.
+        self._tasks: list[tuple[int, Task[Any] | None]] = []
+        self._has_code = functools.cache(has_code)
         self._previous: Entry = {"through": 0, "bad": 0}
         self._needs_results = False
 
@@ -52,7 +60,7 @@ class Parent(Waiter):
     def spawn_children(self, name: str, children: list[Child], options: SpawnOptions) -> Steps[None]:
         """`spawn` for jobs of any tasks."""
         with self._calling("spawn", name) as entry:
-            self._codecs += enumerate((self._codec_of(child.task) for child in children), self._labels.stop)
+            self._tasks += enumerate((self._task._app.tasks.get(it.task) for it in children), self._labels.stop)
             yield from self._send(entry, self._input(entry, children, lambda child: child, options), options)
 
     def join(self, allow_failures: bool, spawns: Sequence[Spawned[Any]] = (), *, is_read: bool = True) -> Steps[Joined]:
@@ -66,10 +74,12 @@ class Parent(Waiter):
             through, got = self._previous["through"], 0
             found: dict[int, Any] = {}
             of_siblings: list[Any] = []
-            while is_new or through < entry["through"]:
-                page = yield from self._judged(self.saver.results(through))
+            # The worker may lack the permission for results that the function does not get.
+            lists = is_read and bool(labels)
+            while is_new or (lists and through < entry["through"]):
+                page = yield from self._results(through if lists else _PAST_ALL)
                 results = [each for each in page.results if is_new or each.number <= entry["through"]]
-                for label, value, siblings in self._read(results, labels, is_read=is_read):
+                for label, value, siblings in self._read(results, labels):
                     got += 1 - siblings
                     if label is None:
                         of_siblings.append(value)
@@ -78,8 +88,11 @@ class Parent(Waiter):
                 through = page.results[-1].number if page.results else through
                 if not page.more:
                     break
+            if not lists:
+                got = len(labels)
             if is_new:
-                entry["through"] = through
+                # Without a list, the count of finished children is a bound for the numbers of their results.
+                entry["through"] = through if lists or not labels else max(through, page.children.done)
                 gaps = sum(self._promises_result(label) for label in labels if is_read and label not in found)
                 yield from self._judge(entry, page, len(labels) - got, gaps, allow_failures)
             if len(labels) - got > entry["failed"]:
@@ -105,9 +118,9 @@ class Parent(Waiter):
         with self._calling("fold", name) as entry:
             if self._spawns or not options.get("results", True):
                 raise FlowError(f"{title(entry)} needs results, and a join of all earlier spawns")
-            codec = self._codec(function)
+            codec = ReturnCodec(function)
             if "through" not in entry:
-                keep(entry, codec, initial, notes_defaults=self._has_new_defaults)
+                keep(entry, codec, initial, self._job.item)
                 entry.update(through=self._previous["through"], got=0)
                 if self._needs_results:
                     log.warning("%r keeps all results of %s, because it follows a join", self._job, title(entry))
@@ -124,7 +137,7 @@ class Parent(Waiter):
                 has_gaps = missing > 0 and not options.get("siblings") and self._promises_result(self._labels.start)
                 yield from self._judge(entry, last, missing, missing if has_gaps else 0, allow_failures)
             self._joined(entry)
-            return unpack(codec, entry, title(entry))
+            return self._value(codec, entry)
 
     def finish(self) -> Steps[None]:
         """The function has returned."""
@@ -190,53 +203,64 @@ class Parent(Waiter):
         """Folds the results that have arrived. Returns the last page."""
         labels = range(self._labels.stop, self._labels.stop + entry["sent"])
         while True:
-            page = yield from self._judged(self.saver.results(entry["through"]))
+            page = yield from self._results(entry["through"])
             if page.results:
-                total = unpack(codec, entry, title(entry))
+                total = self._value(codec, entry)
                 with self._without_follow_ups(entry):
                     for _, value, siblings in self._read(page.results, labels):
                         total = function(total, value)
                         entry["got"] += 1 - siblings
-                keep(entry, codec, total, notes_defaults=self._has_new_defaults)
+                keep(entry, codec, total, self._job.item)
                 entry["through"] = page.results[-1].number
                 yield from self._save(entry, drop_results_through=0 if self._needs_results else entry["through"])
             if not page.more:
                 last: ResultPage = page
                 return last
 
-    def _read(
-        self, results: Iterable[ChildResult], labels: range, *, is_read: bool = True
-    ) -> Iterator[tuple[int | None, Any, int]]:
+    def _results(self, after: int) -> Steps[ResultPage]:
+        """Without the permission for a child's queue, the job waits until the worker has it."""
+
+        def listed() -> Steps[ResultPage | Denied]:
+            try:
+                return (yield from self.saver.results(after))
+            except Denied as error:
+                return error
+
+        page: ResultPage | Denied = yield from self._judged(listed())
+        if isinstance(page, Denied):
+            self._await_other_code(page.message, next_offer(self._job.item) or LONGEST_OFFER)
+        return page
+
+    def _read(self, results: Iterable[ChildResult], labels: range) -> Iterator[tuple[int | None, Any, int]]:
         """For each result of these children: its label or None for a sibling, its value, and its count of siblings."""
         for result in results:
             fields = to_object(result.body)
             match, siblings = _LABELS.fullmatch(str(fields.get("child"))), fields.get("siblings", 0)
             if not match or (label := int(match[1])) not in labels or type(siblings) is not int or siblings < 0:
                 continue
-            codec = self._codec_of(str(fields.get("task"))) if match[2] else self._codec_at(label)
+            task = self._task._app.tasks.get(str(fields.get("task"))) if match[2] else self._task_at(label)
+            # Another program writes no notes, so its JSON always follows the annotation.
+            is_checked = self._log.is_checked or not (task and self._has_code(task))
+            codec = task._return_codec if task else None
             try:
                 # The child can belong to another program, whose new field no deploy of this one would bring.
-                of = f"child {match[0]}"
-                value = unpack(codec, fields, of, drops_unknown=self._has_new_defaults) if is_read else None
+                value = unpack(codec, fields, f"child {match[0]}", is_checked=is_checked, drops_unknown=True)
             except Mismatch as error:
                 raise UnfitResult(*error.args) from error.__cause__
             yield None if match[2] else label, value, siblings
 
-    def _codec_at(self, label: int) -> ReturnCodec | None:
-        return self._codecs[bisect.bisect_right(self._codecs, label, key=lambda it: it[0]) - 1][1]
+    def _task_at(self, label: int) -> Task[Any] | None:
+        return self._tasks[bisect.bisect_right(self._tasks, label, key=lambda it: it[0]) - 1][1]
 
     def _promises_result(self, label: int) -> bool:
         """A batch can have a task that this app lacks. Nothing says that its result can be None."""
-        return not (codec := self._codec_at(label)) or not codec.admits_none
-
-    def _codec_of(self, name: str) -> ReturnCodec | None:
-        return task._return_codec if (task := self._task._app.tasks.get(name)) else None
+        return not (task := self._task_at(label)) or not task._return_codec.admits_none
 
     def _reconsider(self, entry: Entry) -> Steps[None]:
-        """Forgets a verdict if failed children were retried since. In 0.5.0, a verdict was final."""
+        """Forgets a verdict if failed children were retried since."""
         counts = self.saver.children
         is_outdated = _failures(entry) and (counts.live or counts.failed < entry["bad"])
-        if is_outdated and self._task._app._declared.has_new_defaults and self._log.reopen():
+        if is_outdated and self._log.reopen():
             for name in ("failed", "excused", "bad", "skipped"):
                 entry.pop(name, None)
             # Otherwise a child that dies again, beside one that succeeds, could bring the old verdict back.
@@ -250,9 +274,8 @@ class Parent(Waiter):
         ended_badly = counts.failed - self._previous["bad"]
         verdict = {"bad": counts.failed, "skipped": counts.skipped, "failed": max(missing, ended_badly, 0)}
         skipped = min(self._newly_skipped(counts.skipped), verdict["failed"])
-        has_new_defaults = self._task._app._declared.has_new_defaults
         excused = skipped if allow_failures else min(skipped, max(verdict["failed"] - gaps, 0))
-        if excused and has_new_defaults:
+        if excused:
             verdict["excused"] = excused
         if (failed := _failures(verdict)) and not allow_failures:
             why = f"{counts.dead} dead, {counts.removed} removed, {counts.skipped} skipped because of their keys"
@@ -260,8 +283,6 @@ class Parent(Waiter):
                 why += f"; {missing} without a result. If their workers only ack, spawn with results=False"
             if counts.removed:
                 why += "; after a removal, retry from the start"
-            elif skipped and not has_new_defaults:
-                why += '; with defaults="0.6", a skipped child is no failure unless its result is expected'
             elif skipped > excused:
                 why += "; a skipped child has no result: use allow_failures, or spawn with results=False"
                 why += ". If it ran for an earlier send, purge this job, `ftqueue key --free` each child that this job"
@@ -280,7 +301,7 @@ class Parent(Waiter):
     def _joined(self, entry: Entry) -> None:
         self._previous, self._spawns = entry, []
         self._labels = range(self._labels.stop, self._labels.stop)
-        self._codecs.clear()
+        self._tasks.clear()
 
     def _maker(self, task: Spawnable | None) -> Callable[[Any], Child]:
         """For one spawn. Its first child tells how to read the results, because a later run skips most others."""
@@ -293,19 +314,21 @@ class Parent(Waiter):
                 raise FlowError(f"expected what task.child(…) returns, not a {type(given).__name__}")
             if not first:
                 first = child._task
-                self._codecs.append((self._labels.stop, first._return_codec))
+                self._tasks.append((self._labels.stop, cast(Task[Any], first)))
             if child._task.name != first.name:
                 raise FlowError(f"one spawn cannot start both {first.name} and {child._task.name}: make two")
             try:
-                return Child.of(child)
-            except TypeError as error:
+                return Child.of(child, self._log.is_checked)
+            except Mistake:
+                raise
+            except (TypeError, ValueError) as error:
                 raise FlowError(str(error)) from None
 
         return make
 
 
 def _failures(entry: Entry) -> int:
-    """The saved `failed` includes skipped children, because a worker of 0.5.0 takes any further gap for a lost result."""
+    """The saved `failed` includes skipped children, because any further gap is a lost result."""
     return int(entry.get("failed", 0) - entry.get("excused", 0))
 
 

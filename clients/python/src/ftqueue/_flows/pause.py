@@ -8,9 +8,8 @@ import time
 from .._plain import flows
 from .._plain.session import Session
 from .._plain.steps import Steps
-from .._tasks import outcome
 from .._tasks.job import Job, Snooze
-from .._tasks.misfit import misfit, next_offer
+from .._tasks.misfit import next_offer
 from .._tasks.outcome import GiveBack
 from ..errors import Error, LeaseLost
 from ..values import Item
@@ -41,11 +40,6 @@ def pause(session: Session, job: Job, ending: Ending) -> Steps[GiveBack | None]:
     except LeaseLost:
         # A repeat gets this if the job has woken meanwhile. In any case its next run goes on from the checkpoint.
         pass
-    except Error as error:
-        if ending.wait_for is None or not flows.lacks_upgrade(error):
-            raise
-        why = RuntimeError("a job can wait for a signal or sleep only with 0.6.0 on all replicas: finish the upgrade")
-        return outcome.raised(job, misfit(job.item, why))
     return None
 
 

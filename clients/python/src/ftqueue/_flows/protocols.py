@@ -1,11 +1,11 @@
 """What `Job` needs of a task and of a flow, which both need `Job`."""
 
+import contextlib
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Generic, Protocol, TypeVar
 
 from .._plain.steps import Steps
-from .._tasks.arguments import ReturnCodec
 from ..values import NewItem, Progress, Seconds
 from .values import Joined, SpawnOptions
 
@@ -17,9 +17,8 @@ class Spawnable(Protocol):
 
     name: str
     queue: str
-    _return_codec: ReturnCodec
 
-    def _item(self, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> NewItem: ...
+    def _item(self, args: tuple[Any, ...], kwargs: Mapping[str, Any], *, checked: bool = True) -> NewItem: ...
 
     def _named(self, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> dict[str, Any]: ...
 
@@ -31,15 +30,18 @@ class NewChild(Generic[R_co]):
     _task: Spawnable
     _args: tuple[Any, ...]
     _kwargs: Mapping[str, Any]
-    # Or else why the arguments do not fit. The call that takes the child raises that.
-    _item: NewItem | str = field(init=False, repr=False, compare=False)
+    # If there is a refusal, the call that takes the child raises it, and the item is unchecked or missing.
+    _item: NewItem | None = field(default=None, init=False, repr=False, compare=False)
+    _refusal: Exception | None = field(default=None, init=False, repr=False, compare=False)
 
     def __post_init__(self) -> None:
         # At once, because a loop can change one dict or list for the next child.
         try:
             object.__setattr__(self, "_item", self._task._item(self._args, self._kwargs))
-        except TypeError as error:
-            object.__setattr__(self, "_item", str(error))
+        except (TypeError, ValueError) as error:
+            object.__setattr__(self, "_refusal", error)
+            with contextlib.suppress(TypeError, ValueError):
+                object.__setattr__(self, "_item", self._task._item(self._args, self._kwargs, checked=False))
 
 
 @dataclass(frozen=True, slots=True)

@@ -133,7 +133,7 @@ class Saver:
                 if isinstance(error, Full):
                     give_up = min(give_up, time.monotonic() + patience)
                 can_pass = error.temporary or failure.locks_out(error)
-                if not can_pass or error.reason == "UPGRADE_UNDER_WAY" or time.monotonic() >= give_up:
+                if not can_pass or time.monotonic() >= give_up:
                     raise
                 self._warn(error)
             yield Wait(_PAUSE)

@@ -1,5 +1,6 @@
 """What the calls of a flow take, return and raise."""
 
+import json
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, TypedDict
@@ -16,6 +17,8 @@ else:
 
 LABEL = "ftqueue-child"
 BATCH = "ftqueue-batch"
+# The field of a checkpoint that `unchecked` explains.
+CHECKED = "checked"
 # The most bytes of a checkpoint, and of a result.
 MAX_SAVED = 64 << 10
 # Seconds for which a result waits for space, or the save of a job with a single attempt. Other saves wait briefly.
@@ -43,7 +46,7 @@ class Joined(list[V]):
 
     Attributes:
         failed: How many children have failed, including siblings.
-        skipped: How many were skipped for their keys, or replaced. Without `defaults`, they count in `failed` too.
+        skipped: How many were skipped for their keys, or replaced.
         missing: The positions of those that returned no result. The list has None there.
     """
 
@@ -88,3 +91,12 @@ class Ending:
 
 def sibling_label(label: str) -> str:
     return label.removesuffix("+") + "+"
+
+
+def to_object(data: bytes) -> dict[str, Any]:
+    """Empty unless it is a JSON object."""
+    try:
+        plain = json.loads(data)
+    except (ValueError, RecursionError):
+        return {}
+    return plain if isinstance(plain, dict) else {}

@@ -68,25 +68,6 @@ def choices(hints: Iterable[Any]) -> list[Any]:
     return list(dict.fromkeys(found))
 
 
-def exceeds_json(hint: Any, outer: tuple[Any, ...] = ()) -> bool:
-    """Whether the annotation asks for anything that parsed JSON cannot be, such as a tuple or a number as a key."""
-    if hint in outer:
-        return False
-    for kind, parts in map(split, choices([hint])):
-        if kind in (Any, typing.Literal, *ATOMS):
-            continue
-        if is_typed_dict(kind):
-            parts = tuple(class_hints(kind).values())
-        elif kind in OBJECTS:
-            if {int, float, bool, types.NoneType}.intersection(choices(parts[:1])):
-                return True
-        elif ARRAYS.get(kind) is not list:
-            return True
-        if any(exceeds_json(part, (*outer, hint)) for part in parts):
-            return True
-    return False
-
-
 def is_converted(kind: Any) -> bool:
     return isinstance(kind, type) and (kind in SCALARS or issubclass(kind, enum.Enum) or is_object(kind))
 

@@ -1,6 +1,7 @@
 """Reading JSON by an annotation alone.
 
-Workers of 0.4.0 read in exactly this way, and a sender runs it to learn what they would get. So it must not change.
+Stored values without a note are read in this way, and a sender runs it to learn whether a note is needed. So it must
+not change.
 """
 
 import enum

@@ -27,15 +27,13 @@ class Written:
     """A note of None counts too: it says that a list is no set."""
     needs_note: bool = False
     """A reader that knows no notes would get something else, apart from unset fields."""
-    coerced: bool = False
-    """The value did not fit its annotation, and arrives as that says."""
 
 
 def write_checked(value: Any, hint: Any, *, strict: bool = False, shared: bool = False, event: bool = False) -> Written:
     """The simplest form in which the value arrives. It raises if there is none.
 
     Args:
-        strict: The value must fit its annotation.
+        strict: The value must fit its annotation. Otherwise it can be coerced.
         shared: Other programs read it. They are not shut out if they get an equal value.
         event: A field cannot hold a subclass, whose own fields would reach each subscriber.
     """
@@ -55,14 +53,14 @@ def write_checked(value: Any, hint: Any, *, strict: bool = False, shared: bool =
     except Exception as error:
         advice = f"; {_ADVICE}" if list(objects_in(value)) else ""
         raise TypeError(f"this {type(value).__name__} cannot be read back: {error}{advice}") from error
-    if changed := not Comparison(loose=True).same(value, got):
-        # Programs rely on the coercions of `load`, such as that of a list to a `set[UUID]`.
+    if not Comparison(loose=True).same(value, got):
+        # `load` can coerce, as from a list to a `set[UUID]`.
         comparison = Comparison(loose=True, coerced=reader.coerced and needs_conversion(hint))
         if not comparison.same(value, got):
             raise TypeError(_explain(value, comparison))
     if Comparison().same(got, without_note):
-        return Written(plain, coerced=changed)
-    return Written(plain, note, True, not Comparison(loose=shared, unset=False).same(got, without_note), changed)
+        return Written(plain)
+    return Written(plain, note, True, not Comparison(loose=shared, unset=False).same(got, without_note))
 
 
 def write_by_class(value: Any) -> Written:

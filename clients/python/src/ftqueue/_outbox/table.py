@@ -152,7 +152,7 @@ class Table:
         return batch
 
     def _take_over(self, batch: str) -> str:
-        """Its name may not be on the disk yet: a relay of 0.5.0 does not wait for that."""
+        """Writes its name again, because the relay that chose it may have ended before that was on the disk."""
 
         def some(changed: int) -> None:
             if not changed:

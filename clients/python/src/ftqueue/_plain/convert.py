@@ -31,7 +31,6 @@ from ..values import (
     Source,
     State,
     Subscription,
-    key_within,
 )
 from . import pb
 
@@ -93,13 +92,13 @@ def state(name: State | None) -> str | None:
     return name and f"STATE_{name.upper()}"
 
 
-def new_items(items: Iterable[NewItem | bytes | str], topic: str = "") -> list[pb.NewItem]:
+def new_items(items: Iterable[NewItem | bytes | str]) -> list[pb.NewItem]:
     if isinstance(items, str | bytes):
         raise TypeError("expected a list of items, not one body")
-    return [new_item(item, topic) for item in items]
+    return [new_item(item) for item in items]
 
 
-def new_item(item: NewItem | bytes | str, topic: str = "") -> pb.NewItem:
+def new_item(item: NewItem | bytes | str) -> pb.NewItem:
     if not isinstance(item, NewItem):
         item = NewItem(item)
     body = item.body.encode() if isinstance(item.body, str) else item.body
@@ -111,7 +110,7 @@ def new_item(item: NewItem | bytes | str, topic: str = "") -> pb.NewItem:
         body=body,
         headers=item.headers,
         group=item.group,
-        key=key_within(topic, item.key) if topic else item.key,
+        key=item.key,
         replace=item.replace,
         priority=item.priority,
         delay=duration(item.delay),

@@ -137,8 +137,3 @@ def not_sent() -> Error:
 
 def closed() -> Error:
     return Error("the client is closed", code="CANCELLED", reason="CLOSED", outcome="not_executed")
-
-
-def too_old(endpoint: str, what: str) -> Error:
-    message = f"the replica at {endpoint} does not know {what}: upgrade all replicas"
-    return errors.Unsupported(message, code="UNIMPLEMENTED", reason="REPLICA_TOO_OLD", outcome="not_executed")

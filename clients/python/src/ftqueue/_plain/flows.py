@@ -5,7 +5,7 @@ import secrets
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from ..errors import Denied, Error, NotFound, Unsupported
+from ..errors import Denied, NotFound
 from ..values import Children, ChildResult, Filter, Item, JobId, NewItem, Progress, ResultPage, Seconds, State
 from . import convert, find, letters, pb, queues
 from .session import Session
@@ -189,10 +189,6 @@ def which(id: int | None, key: str | None, key_scope: str = "") -> dict[str, Any
     if (id is None) == (not key):
         raise TypeError(f"give either an id or a key: {NO_ID}")
     return {"key": key, "key_scope": key_scope} if key else {"id": id}
-
-
-def lacks_upgrade(error: Error) -> bool:
-    return isinstance(error, Unsupported) or error.reason == "UPGRADE_UNDER_WAY"
 
 
 def _change(session: Session, request: pb.ChangeFlowRequest) -> Steps[tuple[int, int]]:

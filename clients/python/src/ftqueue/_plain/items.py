@@ -92,9 +92,7 @@ def commit(
         LeaseLost: One of the leases no longer counts.
     """
     batches = convert.for_queues(pushes) + convert.for_queues(siblings, siblings=True)
-    batches += [
-        pb.Batch(topic=topic, items=convert.new_items(items, topic)) for topic, items in (publishes or {}).items()
-    ]
+    batches += [pb.Batch(topic=topic, items=convert.new_items(items)) for topic, items in (publishes or {}).items()]
     request = pb.CommitRequest(acks=_numbers(acks), pushes=[batch for batch in batches if batch.items])
     request.exceed_limits = exceed_limits
     for lease, body in (results or {}).items():

@@ -26,7 +26,7 @@ def publish(
 
 
 def publish_item(session: Session, topic: str, item: NewItem, request_id: str | None) -> Steps[Published]:
-    request = pb.PublishRequest(topic=topic, items=[convert.new_item(item, topic)])
+    request = pb.PublishRequest(topic=topic, items=[convert.new_item(item)])
     answer = yield from session.call_once("Publish", request, request_id)
     return Published(stored=answer.stored, dropped=answer.dropped)
 

@@ -5,13 +5,13 @@ import contextlib
 import logging
 import signal
 from collections.abc import Callable, Coroutine, Iterator, Mapping
-from typing import Any, ClassVar, Concatenate, Literal, ParamSpec, TypeVar, Unpack, overload
+from typing import Any, ClassVar, Concatenate, ParamSpec, TypeVar, Unpack, overload
 
 from .. import _log_queue, _pipes
 from .._flows.values import ON_FAILURE
 from .._plain import topics
 from .._plain.settings import ClientOptions, Endpoints
-from .._plain.steps import run, run_async
+from .._plain.steps import Steps, run, run_async
 from ..client import AsyncClient, Client
 from ..values import ItemOptions, NewItem, Published, QueueSettings, Seconds
 from . import neighbours
@@ -20,9 +20,8 @@ from .drift import Difference, differences
 from .events import new_event
 from .exits import run_past_exits
 from .fit import checked_event
-from .hooks import Hook, Send, around_send
+from .hooks import Hook, Send, around_send, store_once
 from .job import Job
-from .keys import TaskKeys
 from .lifespan import Lifespan
 from .offshoots import current_lease
 from .renames import Renames
@@ -48,13 +47,7 @@ class App:
         endpoints: As for `Client`, like the other options.
         queue: The queue of tasks that name none.
         name: Lets workers undo the schedules and settings that other releases with this name have declared. No other app
-            of the cluster may have it. Without a name, workers only add and overwrite.
-        defaults: Give `"0.6"`. Each task and topic then has its own deduplication keys, a task's `max_attempts` wins over
-            its queue's default, `strict` is on, workers leave dead-letter queues alone, a child that is skipped for its
-            key is no failure unless its result is expected, a retry judges a join again, and schedules and
-            subscriptions need a `name`. Without it, the app behaves as in 0.5.0.
-        strict: All arguments and results follow their annotations. Otherwise those that are JSON arrive as JSON: a
-            `StrEnum` as text, a tuple as a list. By default it is on with `defaults`.
+            of the cluster may have it. Schedules and subscriptions need a name. Without one, settings are never undone.
 
     Attributes:
         tasks: By name.
@@ -70,17 +63,11 @@ class App:
         *,
         queue: str = "default",
         name: str | None = None,
-        defaults: Literal["0.6"] | None = None,
-        strict: bool | None = None,
         **options: Unpack[ClientOptions],
     ):
-        if defaults not in (None, "0.6"):
-            raise ValueError(f'defaults must be "0.6" or None, not {defaults!r}')
         self.default_queue = queue
         self.tasks: dict[str, Task[Any]] = {}
-        self._strict = bool(defaults) if strict is None else strict
-        self._declared = Declared(name or "", has_new_defaults=bool(defaults))
-        self._keys = TaskKeys()
+        self._declared = Declared(name or "")
         self._hooks: list[Hook] = []
         self._lifespan = Lifespan()
         self._clients = _both(Client(endpoints, **options))
@@ -141,6 +128,10 @@ class App:
 
         Args:
             keep_result: Keep what it returns for this long, 1 s to 366 days. `ResultTask.result` waits for it.
+
+        Raises:
+            TypeError: The function's first parameter is not the job, or an option has a wrong type.
+            ValueError: An option is out of its range, or cannot hold for the events of `topics`.
         """
 
         def add(function: Callable[..., object]) -> Task[Any]:
@@ -155,13 +146,7 @@ class App:
             handler = None if on_failure is None else self._handler(task, on_failure)
             if (cron := options.get("cron")) is not None:
                 task.schedule(cron, time_zone=options.get("time_zone", ""))
-            if task.topics and (options.get("key") or options.get("group") or options.get("replace")):
-                log.warning(
-                    "the key, group and replace of the task %s do not hold for events: give them to publish", task.name
-                )
             self._declared.add_subscriptions(task.queue, task.topics, options.get("lossy", False))
-            if not task._scope and "key_scope" not in options:
-                self._keys.add(task.name, task.queue, options.get("key", ""))
             self.tasks |= {each.name: each for each in (task, handler) if each}
             self._declared.tasks.add(task.name)
             return task
@@ -181,12 +166,14 @@ class App:
         The options are those of `Task.using`.
 
         Raises:
-            TypeError: An argument is neither JSON nor of a class that a task's argument can have. With `defaults`,
-                outside a job: a task of this app handles the topic, and cannot read the event.
+            TypeError: An argument is neither JSON nor of a class that a task's argument can have. Or, outside
+                a job: a task of this app handles the topic, and cannot read the event.
+            ValueError: The key or the group looks like a template, or the event would be removed before it is due.
             ftqueue.Error: The call failed, and no queue has the event unless the outcome is unknown.
         """
-        with self._publishing(topic, arguments, request_id, options) as [item]:
-            return run(topics.publish_item(self.client._session, topic, item, request_id))
+        send = self._event(topic, arguments, request_id, options)
+        with around_send(self._hooks, send) as whole:
+            return run(self._publish(send, whole))
 
     async def publish_async(
         self,
@@ -197,8 +184,9 @@ class App:
         **options: Unpack[ItemOptions],
     ) -> Published:
         """`publish` for asyncio."""
-        with self._publishing(topic, arguments, request_id, options) as [item]:
-            return await run_async(topics.publish_item(self.client._session, topic, item, request_id))
+        send = self._event(topic, arguments, request_id, options)
+        with around_send(self._hooks, send) as whole:
+            return await run_async(self._publish(send, whole))
 
     def add_hook(self, hook: Hook) -> None:
         """Adds a hook around the sends and jobs of this app. Adding it again changes nothing."""
@@ -228,8 +216,8 @@ class App:
         """Declares settings of a queue. `declare` stores them.
 
         Args:
-            work: Whether workers without the option `queues` run its jobs, as they do by default. With `defaults`,
-                they leave a dead-letter queue alone unless a task names it, and one whose tasks have no code.
+            work: Whether workers without the option `queues` run its jobs, as they do by default. But they
+                leave a dead-letter queue alone unless a task names it, and one whose tasks have no code.
         """
         self._declared.add_queue(name, settings)
         if work is not None:
@@ -249,14 +237,12 @@ class App:
             run(remember_all(self.client._session, self._declared))
         for each in self._declared.all(self.client._session) + Bounds(self.client._session).of(self.tasks.values()):
             run(each.store())
-        for rule in rules_of(self.client._session, self._declared, self.tasks, served):
+        for rule in rules_of(self.client._session, self.tasks, served):
             run(rule.declare())
         run(Renames(self.client._session, self._declared, self.tasks, served).note(accept=True))
         run(neighbours.tell(self.client._session, self._declared, served))
         for queue in self._all_queues() if prune else ():
             run(self._declared.prune(self.client._session, queue))
-        if self._declared.has_new_defaults:
-            self.client._note_new_defaults()
 
     async def work(self, *, stop: asyncio.Event | None = None, **options: Unpack[WorkOptions]) -> None:
         """Runs jobs until it is told to stop, and then waits for those that run.
@@ -292,19 +278,27 @@ class App:
         handler: Task[Any] = Task(self, function, {"name": task.name + ON_FAILURE, "queue": task.queue})
         if len(handler._signature.parameters) < 2:
             raise TypeError(f"the on_failure of the task {task.name} must take (job, failure, arguments)")
-        if task.topics:
-            log.warning("the on_failure of the task %s does not run for events, because those name no task", task.name)
         handler._handles, handler.time_limit = task, task.time_limit
         return handler
+
+    def _event(
+        self, topic: str, arguments: Mapping[str, Any] | None, request_id: str | None, options: ItemOptions
+    ) -> Send:
+        item = checked_event(self, topic, new_event(topic, arguments, options), in_job=current_lease() is not None)
+        return Send(
+            task="", queue="", topic=topic, items=[item], endpoints=self.client._endpoints, _request_id=request_id
+        )
 
     def _publishing(
         self, topic: str, arguments: Mapping[str, Any] | None, request_id: str | None, options: ItemOptions
     ) -> contextlib.AbstractContextManager[list[NewItem]]:
-        item = new_event(topic, arguments, options, scoped=self._declared.has_new_defaults)
-        checked_event(self, topic, item, in_job=current_lease() is not None)
-        send = Send(task="", queue="", topic=topic, items=[item])
-        send.endpoints = self.client._endpoints
-        return around_send(self._hooks, send, request_id)
+        return around_send(self._hooks, self._event(topic, arguments, request_id, options))
+
+    def _publish(self, send: Send, whole: list[NewItem]) -> Steps[Published]:
+        session = self.client._session
+        return store_once(
+            send, whole, lambda items: topics.publish_item(session, send.topic, items[0], send._request_id)
+        )
 
     def _differences(self) -> list[Difference]:
         return run(differences(self.client._session, self._declared, self.tasks, self._all_queues(), self._queues()))
@@ -315,12 +309,12 @@ class App:
     def _queues(self, *, with_stubs: bool = False) -> list[str]:
         """Those that a worker serves by default. The fake runs stubs too, because it has no other program."""
         declared, of_tasks = self._declared, {task.queue for task in self.tasks.values()}
-        spared: set[str] = set()
-        if declared.has_new_defaults:
-            spared.update(declared.only_for_dead_letters(of_tasks))
-            spared.update(() if with_stubs else queues_of_stubs(self.tasks.values()))
+        spared = {
+            *declared.only_for_dead_letters(of_tasks),
+            *(() if with_stubs else queues_of_stubs(self.tasks.values())),
+        }
         served = [queue for queue in self._all_queues() if declared.works.get(queue, queue not in spared)]
-        for name in sorted(stubs_among(self.tasks.values())) if declared.has_new_defaults and not with_stubs else ():
+        for name in () if with_stubs else sorted(stubs_among(self.tasks.values())):
             if name + ON_FAILURE in self.tasks and (queue := self.tasks[name].queue) not in served:
                 why = f"the task has no code, so this app leaves queue {queue!r} to other workers"
                 cure = "Move the handler to the program that runs the task"
@@ -330,9 +324,9 @@ class App:
     def _served(self, options: WorkOptions) -> list[str]:
         """The same for a worker that starts. It says what it leaves out."""
         served, declared = self._queues(), self._declared
-        stubs = stubs_among(self.tasks.values()) if declared.has_new_defaults else ()
+        stubs = stubs_among(self.tasks.values())
         declared.stubs = {name for name in stubs if not declared.works.get(self.tasks[name].queue)}
-        no_ops = queues_of_stubs(self.tasks.values(), any_pass=True) if declared.has_new_defaults else ()
+        no_ops = queues_of_stubs(self.tasks.values(), any_pass=True)
         declared.no_op_queues = [queue for queue in served if queue in no_ops and queue not in declared.works]
         for queue in self._queues(with_stubs=True) if options.get("queues") is None else ():
             if queue not in served:

@@ -1,15 +1,15 @@
 """How arguments, results and the fields of events become a body and a header, and come back.
 
-Unless the task is strict, an argument that is JSON already is neither converted nor checked: programs that send a UUID
-as text expect text. So the header names the arguments that were converted. It has three forms:
+A sender checks each argument against its annotation, and a worker converts it by its own. The header names the
+arguments that are not plain JSON. It has three forms:
 
-| header | a worker of 0.4.0 |
+| header | a reader that ignores notes |
 | --- | --- |
-| `["pet"]` | gets the same values as a newer one |
-| `["pet", {"notes": {"pet": …}}]` | ignores the notes, so it reads unset fields as set |
-| `{"names": ["pet"], "notes": {"pet": …}}` | would get other values. It cannot read this form, so it leaves the job |
+| `["pet"]` | gets the same values as any other |
+| `["pet", {"notes": {"pet": …}}]` | reads unset fields as set |
+| `{"names": ["pet"], "notes": {"pet": …}}` | would get other values, so this form shuts it out |
 
-An array can begin with `{"defaults": ["pet/Dog.toy"]}`, which workers up to 0.5.0 ignore: see `note_defaults`.
+An array can begin with `{"defaults": ["pet/Dog.toy"]}`: see `note_defaults`.
 Beside the notes of an event stands `"event": true`. docs/reference/python-arguments.md has the rules for users.
 """
 
@@ -19,12 +19,12 @@ import functools
 import json
 import logging
 import math
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Generator, Mapping
 from typing import Any, Literal
 
 from .._flows.values import BATCH, LABEL
 from .._json.defaults import at_default
-from .._json.hints import ATOMS, choices, exceeds_json, names_of_function, resolve, signature_of, split, without_unknown
+from .._json.hints import ATOMS, choices, names_of_function, resolve, signature_of, split, without_unknown
 from .._json.load import MISFITS, expect, load_argument
 from .._json.notes import parse, to_text
 from .._json.read import Reader
@@ -37,12 +37,13 @@ log = logging.getLogger("ftqueue")
 # The header that names an item's task.
 HEADER = "task"
 TYPED = "ftqueue-typed"
+# The time zone of the schedule that has sent an item.
+ZONE = "ftqueue-time-zone"
 # A return value travels like one argument with this name.
 RETURNED = "value"
 # Stands for all the names that `**kwargs` takes.
 _OTHERS = "**"
 _DEFAULTS = '[{"defaults":'
-_AS_JSON = "arrives as plain JSON, not as its annotation says; set strict=True on the task or the app to convert it"
 
 
 class Codec:
@@ -50,20 +51,20 @@ class Codec:
 
     _is_result = False
 
-    def __init__(self, function: Callable[..., object], task: str = "", *, strict: bool = False) -> None:
-        self._function, self._task, self._strict = function, task, strict
+    def __init__(self, function: Callable[..., object]) -> None:
+        self._function = function
         self._hints: dict[str, Any] = {}
-        # By parameter: whether plain JSON can go against its annotation, and no warning has said so.
-        self._watched: dict[str, bool] = {}
-        self._warned: set[str] = set()
 
-    def encode(self, arguments: Mapping[str, Any]) -> tuple[bytes, dict[str, str]]:
+    def encode(self, arguments: Mapping[str, Any], *, checked: bool = True) -> tuple[bytes, dict[str, str]]:
         """The body and the headers for these arguments, which are given by name and without the job.
 
+        Args:
+            checked: False takes JSON as it is, whatever its annotation says. See `_flows.unchecked`.
+
         Raises:
-            TypeError: An argument is neither JSON nor what its annotation says, or would arrive as something else.
+            TypeError: An argument does not fit its annotation, or would arrive as something else.
         """
-        return _encode(arguments, self._write, {}, shared=self._is_result)
+        return _encode(arguments, functools.partial(self._write, checked), {}, shared=self._is_result)
 
     def decode(self, arguments: Mapping[str, Any], headers: Mapping[str, str]) -> dict[str, Any]:
         """The keyword arguments for the function, from a parsed body. Missing and unknown names are left to the call.
@@ -87,13 +88,11 @@ class Codec:
         for name, plain in arguments.items():
             try:
                 if name in notes:
-                    converted[name] = _read(Reader(event, follow=self._strict), plain, self._hint(name), notes[name])
+                    converted[name] = _read(Reader(event, follow=True), plain, self._hint(name), notes[name])
                 elif name in names:
                     converted[name] = load_argument(plain, self._hint(name))
-                elif self._strict:
+                else:
                     converted[name] = _read(Reader(follow=True), plain, self._hint(name), None)
-                elif self._is_watched(name) and not _fits(plain, self._hint(name)):
-                    self._warn(name, _AS_JSON)
             except MISFITS as error:
                 cure = self._cure(name, plain, is_typed=name in notes or name in names)
                 raise ValueError(f"argument {name!r}: {error}{cure}") from error
@@ -116,48 +115,25 @@ class Codec:
         with contextlib.suppress(*MISFITS):
             if without_unknown(plain, self._hint(name)) != plain:
                 return ". If a deploy has removed or renamed a field, keep the old one too until its jobs are done"
-        return "" if is_typed else ". To take it as plain JSON, give the task strict=False"
+        return "" if is_typed else f". To take it as it is, add {type(plain).__name__} to its annotation"
 
-    def _write(self, name: str, value: Any, is_json: bool) -> Written | None:
-        if is_json and not self._strict:
-            if type(value) not in ATOMS and self._is_watched(name) and not _is_plain(value):
-                self._warn(name, _AS_JSON)
-            return None
-        if (hint := self._hint(name)) is Any:
+    def _write(self, checked: bool, name: str, value: Any, is_json: bool) -> Written | None:
+        if (is_json and not checked) or (hint := self._hint(name)) is Any:
             return None
         if is_json and _is_plain(value):
             Reader(exact=True).read(value, [hint], None)
             return None
-        written = write_checked(value, hint, strict=self._strict, shared=self._is_result)
-        if written.coerced:
-            self._warn(name, "does not fit its annotation, so it arrives changed; with strict=True the send raises")
-        return written
-
-    def _warn(self, name: str, what: str) -> None:
-        parameter = self._parameter(name)
-        self._watched[parameter] = False
-        if parameter not in self._warned:
-            self._warned.add(parameter)
-            log.warning(
-                "the %s of the task %s %s", "result" if self._is_result else f"argument {name!r}", self._task, what
-            )
-
-    def _is_watched(self, name: str) -> bool:
-        if (parameter := self._parameter(name)) not in self._watched:
-            # Not `_hint`: a schedule is encoded on import, and an annotation that fails then must not be kept.
-            self._watched[parameter] = exceeds_json(self._resolve(parameter))
-        return self._watched[parameter]
+        return write_checked(value, hint, strict=checked, shared=self._is_result)
 
     def _hint(self, name: str) -> Any:
-        if (parameter := self._parameter(name)) not in self._hints:
-            self._hints[parameter] = self._resolve(parameter)
+        parameter = name if name in self._annotations else _OTHERS
+        if parameter not in self._hints:
+            hint = resolve(self._annotations.get(parameter, Any), names_of_function(self._function))
+            # A wrapper that runs a generator keeps its annotation, as the methods of `Client` do.
+            self._hints[parameter] = (
+                (Any, *split(hint)[1])[-1] if self._is_result and split(hint)[0] is Generator else hint
+            )
         return self._hints[parameter]
-
-    def _resolve(self, parameter: str) -> Any:
-        return resolve(self._annotations.get(parameter, Any), names_of_function(self._function))
-
-    def _parameter(self, name: str) -> str:
-        return name if name in self._annotations else _OTHERS
 
     @functools.cached_property
     def _annotations(self) -> dict[str, Any]:
@@ -184,9 +160,14 @@ class ReturnCodec(Codec):
         return any(kind in (Any, type(None)) or (kind is Literal and None in parts) for kind, parts in kinds)
 
 
+def is_typed(name: str, headers: Mapping[str, str]) -> bool:
+    """Whether the sender has converted this argument. Raises `ValueError` if the header is malformed."""
+    return TYPED in headers and name in _parse(headers[TYPED])[0]
+
+
 def passed_on(headers: Mapping[str, str]) -> dict[str, str]:
     """A job can send the headers of its own item. This leaves out those that are about that item alone."""
-    return {name: value for name, value in headers.items() if name not in (TYPED, LABEL, BATCH)}
+    return {name: value for name, value in headers.items() if name not in (TYPED, LABEL, BATCH, ZONE)}
 
 
 def note_defaults(item: NewItem, arguments: Mapping[str, Any]) -> NewItem:
@@ -283,14 +264,6 @@ def _read(reader: Reader, plain: Any, hint: Any, note: Any) -> Any:
         return plain if hint is Any else reader.read(plain, [hint], note)
     except (LookupError, AttributeError) as error:
         raise ValueError(f"it does not fit its annotation or the header {TYPED}: {error!r}") from error
-
-
-def _fits(plain: Any, hint: Any) -> bool:
-    try:
-        _read(Reader(exact=True), plain, hint, None)
-    except MISFITS:
-        return False
-    return True
 
 
 def _text_if_json(value: object) -> str:

@@ -15,7 +15,7 @@ import traceback
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from typing import Any, cast
 
-from .._flows import batch
+from .._flows import batch, unchecked
 from .._flows.attempt import check_queues, conclude, gather, is_in_flow, leave
 from .._flows.parent import Parent
 from .._flows.values import BATCH
@@ -26,8 +26,10 @@ from .exits import exit_if_forked
 from .fit import checked_event
 from .hooks import around_job, follow_up_event, has_hooks
 from .job import Job, JobStopped, Reject, Retry, Snooze
-from .misfit import OTHER_CODE, misfit, unfit_arguments
+from .misfit import OTHER_CODE, misfit, mistaken, unfit_arguments
 from .offshoots import Offshoots, collect_in
+from .options import Mistake
+from .schedules import in_its_zone
 from .task import Owner, Task
 from .threads import Interrupted, Threads, raise_in
 from .time_limit import TimeLimit
@@ -49,7 +51,7 @@ class Call:
         self.traceback = ""
         self.on_return: Callable[[], None] = lambda: None
         job.endpoints = task._app.client._endpoints
-        job._scopes_keys = task._app._declared.has_new_defaults
+        job.item = in_its_zone(job.item)
         job._hooked = functools.partial(_follow_up_event, task._app, job.endpoints)
 
     async def run(self, threads: Threads) -> BaseException | None:
@@ -132,6 +134,8 @@ class Call:
             except TypeError as error:
                 _raise_if_unfit(task, job, arguments, error)
                 raise
+            except Mistake as error:
+                raise mistaken(job, error) from error.__cause__
         except BaseException as error:
             exit_if_forked(self._worker, job.item.lease, error)
             if not leave(job, error):
@@ -191,10 +195,11 @@ def _arguments(task: Task[Any], job: Job) -> tuple[dict[str, Any], batch.Batch |
             raise misfit(job.item, TypeError(why), OTHER_CODE)
         jobs, plain = batch.read(plain)
         check_queues(task, job, jobs)
+    plain = task._taken(plain) if job.item.topic else plain
+    # An event can get a new field without a change to its handlers, which can be another team's.
+    read = task._codec.decode_known if job.item.topic else task._codec.decode
     try:
-        if job.item.topic:
-            return task._read_event(task._codec, plain, job.item.headers), jobs
-        return task._codec.decode(plain, job.item.headers), jobs
+        return unchecked.read_arguments(read, plain, job.item), jobs
     except ValueError as error:
         raise misfit(job.item, error, OTHER_CODE) from error.__cause__
 

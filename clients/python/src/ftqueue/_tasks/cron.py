@@ -1,9 +1,13 @@
 """Reads a cron expression without a cluster. It refuses nothing that the cluster accepts."""
 
 import calendar
+import math
 import re
+import zoneinfo
 from collections.abc import Iterable
 from dataclasses import dataclass, field
+from datetime import UTC, tzinfo
+from fractions import Fraction
 from typing import NamedTuple
 
 _MACROS = {
@@ -15,7 +19,24 @@ _MACROS = {
     "@yearly": "0 0 1 1 *",
     "@annually": "0 0 1 1 *",
 }
-_UNITS = {"s": 1, "m": 60, "h": 3600}
+# The units of the program's durations, such as those of `--delay`, in seconds.
+_UNITS = {
+    name: Fraction(seconds)
+    for names, seconds in {
+        "ns nsec nanos": "1e-9",
+        "us µs usec": "1e-6",
+        "ms msec millis": "1e-3",
+        "s sec secs second seconds": "1",
+        "m min mins minute minutes": "60",
+        "h hr hrs hour hours": "3600",
+        "d day days": "86400",
+        "w wk wks week weeks": "604800",
+        "month months": "2630016",
+        "y yr yrs year years": "31557600",
+    }.items()
+    for name in names.split()
+}
+_PART = r"([0-9]+(?:\.[0-9]+)?)([a-zA-Zµ]+)"
 
 
 class _Field(NamedTuple):
@@ -94,6 +115,18 @@ def check_cron(cron: str, time_zone: str = "") -> Timetable:
         raise ValueError(f"the cron {cron!r} {error}") from None
 
 
+def zone_named(name: str) -> tzinfo:
+    """Ignores case, as the cluster does. Raises `LookupError` if this machine lacks the zone."""
+    if name.upper() == "UTC":
+        return UTC
+    try:
+        return zoneinfo.ZoneInfo(name)
+    except zoneinfo.ZoneInfoNotFoundError:
+        return zoneinfo.ZoneInfo(
+            next((it for it in zoneinfo.available_timezones() if it.lower() == name.lower()), name)
+        )
+
+
 def lacks_summer_time(zone: str) -> bool:
     """Whether its name suggests a place, although its clocks never change."""
     return bool(re.fullmatch(r"EST|MST|GMT|(ETC/)?GMT[+-][1-9]\d?", zone.upper()))
@@ -101,7 +134,7 @@ def lacks_summer_time(zone: str) -> bool:
 
 def _parse(cron: str, zone: str) -> Timetable:
     if cron.lower().startswith("@every"):
-        return Timetable(zone, every=_interval(cron[len("@every") :].lower()))
+        return Timetable(zone, every=_interval(cron[len("@every") :]))
     texts = _MACROS.get(cron.lower(), cron).upper().split()
     if len(texts) != len(_FIELDS):
         others = "a macro such as @daily; or an interval such as @every 10s"
@@ -130,8 +163,15 @@ def _week(entry: str) -> str:
     return entry[-1] if "#" in entry or entry.endswith("L") else ""
 
 
+def _unit(name: str) -> Fraction | float:
+    # `M` could mean minutes or months.
+    return math.inf if name == "M" else _UNITS.get(name.lower(), math.inf)
+
+
 def _interval(text: str) -> int:
-    parts = re.findall(r"([0-9]+)([smh])", text) if re.fullmatch(r"\s+([0-9]+h)?([0-9]+m)?([0-9]+s)?", text) else []
-    if not 1 <= (seconds := sum(int(count) * _UNITS[unit] for count, unit in parts)) <= 366 * 86_400:
-        raise ValueError("needs an interval of 1 s to 366 days, in the units s, m and h, as in @every 1h30m")
-    return seconds
+    text = "".join(text.split())
+    parts = re.findall(_PART, text) if re.fullmatch(f"({_PART})+", text) else []
+    lengths = [Fraction(count) * _unit(unit) for count, unit in parts]
+    if not 1 <= (seconds := sum(lengths)) <= 366 * 86_400 or seconds % 1:
+        raise ValueError("needs an interval of whole seconds, from 1 s to 366 days, as in @every 90s or @every 1d12h")
+    return int(seconds)

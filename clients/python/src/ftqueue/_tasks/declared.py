@@ -13,6 +13,7 @@ from .._plain.steps import Steps
 from ..errors import Denied, NotFound
 from ..values import NewItem, QueueSettings
 from . import events, limits
+from .arguments import ZONE
 from .cron import check_cron, lacks_summer_time
 from .missing import Declaration
 from .orphans import Orphans
@@ -25,15 +26,14 @@ class Declared:
     """The declarations of the app with the name `app`, which can be empty.
 
     Attributes:
-        has_new_defaults: The app has `defaults="0.6"`.
         settings: Those of its queues.
         tasks: The names of its tasks.
         stubs: Those whose jobs its workers give back, because they stand for functions of another program.
         no_op_queues: Those that its workers serve by default, although their tasks only have the body `pass`.
     """
 
-    def __init__(self, app: str, *, has_new_defaults: bool = False) -> None:
-        self.app, self.has_new_defaults = app, has_new_defaults
+    def __init__(self, app: str) -> None:
+        self.app = app
         self.tasks: set[str] = set()
         self.stubs: set[str] = set()
         self.no_op_queues: list[str] = []
@@ -54,9 +54,10 @@ class Declared:
         self._require_name(f"the schedule {name!r}")
         if (queue, name) in self._schedules:
             raise ValueError(f"queue {queue!r} has a schedule {name!r} already: give this one another name")
-        marked = dataclasses.replace(item, headers={**item.headers, MARK: "1"}, delay=None, due_time=None)
         limits.check_name("schedule", name)
         table = check_cron(cron, time_zone)
+        added = {MARK: "1"} | ({} if table.zone.upper() == "UTC" else {ZONE: table.zone})
+        marked = dataclasses.replace(item, headers={**item.headers, **added}, delay=None, due_time=None)
         limits.check_item(marked)
         if len(marked.body) + limits.header_bytes(marked.headers) > limits.MAX_SCHEDULED:
             raise ValueError(f"the arguments and headers of the schedule {name!r} exceed 32 KiB")
@@ -91,10 +92,6 @@ class Declared:
         others = {*of_tasks, *self.works, *(queue for queue, _ in self._schedules)}
         return [queue for queue in self.settings if queue in targets - others]
 
-    def warn_of_reruns(self, of_tasks: set[str]) -> None:
-        for queue in () if self.has_new_defaults else self.only_for_dead_letters(of_tasks):
-            log.warning("this worker runs the dead letters in %r again: give app.queue work=False, or work=True", queue)
-
     def warn_of_no_ops(self) -> None:
         for queue in self.no_op_queues:
             cure = "if another program runs them, write `...` for `pass`. Else give app.queue work=True"
@@ -103,7 +100,7 @@ class Declared:
     def implied_dead_queue(self, queue: str) -> str:
         """Its dead-letter queue, if the app creates that without having declared it."""
         target = self.settings.get(queue, {}).get("dead_queue", "")
-        return target if self.has_new_defaults and target not in self.settings else ""
+        return target if target not in self.settings else ""
 
     def subscriptions(self, queue: str) -> dict[str, bool]:
         """Whether each pattern is lossy."""
@@ -184,8 +181,8 @@ class Declared:
         ]
 
     def _require_name(self, what: str) -> None:
-        if self.has_new_defaults and not self.app:
-            cure = 'give the app a name, as in App(name="shop", defaults="0.6"), so that deploys remove old ones'
+        if not self.app:
+            cure = 'give the app a name, as in App(name="shop"), so that deploys remove old ones'
             raise ValueError(f"{what} would outlive its code: {cure}")
 
 

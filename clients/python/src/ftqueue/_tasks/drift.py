@@ -55,7 +55,7 @@ def differences(
     for name, pattern, is_idle in (yield from neighbours.left_behind(session, declared, all_queues)):
         cure = f"if its task has moved, run `ftqueue unsubscribe {shlex.join([name, pattern])}`, or this queue fills up"
         found.append(Difference(name, f"subscription {pattern!r}: only another release has it; {cure}", is_idle))
-    for rule in rules_of(session, declared, tasks, served):
+    for rule in rules_of(session, tasks, served):
         for name, changes in (yield from rule.changes()).items():
             found += [Difference(name, f"{rule.field} of the task {task!r} differs") for task in sorted(changes)]
     for name in dict.fromkeys(task.queue for task in tasks.values() if task.keep_result):

@@ -3,28 +3,30 @@
 from collections.abc import Mapping
 from typing import Any
 
-from ..values import ItemOptions, NewItem, Scoped, key_within
-from . import keys, limits
+from ..values import ItemOptions, NewItem
+from . import limits
 from .arguments import encode_by_class, passed_on
-from .options import check_types
+from .options import Mistake, check_due, check_plain, check_types
 
 
-def new_event(
-    topic: str, arguments: Mapping[str, Any] | None, options: ItemOptions, *, scoped: bool = False
-) -> NewItem:
-    """With `scoped`, its key holds only within its topic. Raises `TypeError` for arguments that it cannot convert."""
+def new_event(topic: str, arguments: Mapping[str, Any] | None, options: ItemOptions) -> NewItem:
+    """Raises `TypeError` for arguments that it cannot convert, and `ValueError` for options that would lose it."""
     try:
         body, typed = encode_by_class(arguments or {})
     except (TypeError, ValueError) as error:
         raise TypeError(f"cannot publish to {topic!r}: {error}") from None
     check_types(options)
     headers = passed_on(options.get("headers", {}))
-    key, group = map(limits.shortened, (key_within(topic, options.get("key", "")), options.get("group", "")))
-    if "key_scope" not in options and not scoped:
-        keys.note_event(topic, key)
-    elif key and not isinstance(options["key"], Scoped):
+    key, group = (limits.shortened(text) for text in (options.get("key", ""), options.get("group", "")))
+    if key:
         options = ItemOptions(key_scope=topic) | options
-    return NewItem(body, **(options | ItemOptions(headers=headers | typed, key=key, group=group)))
+    item = NewItem(body, **(options | ItemOptions(headers=headers | typed, key=key, group=group)))
+    try:
+        check_plain(options, arguments or {})
+        check_due(item)
+    except Mistake as error:
+        raise Mistake(f"cannot publish to {topic!r}: {error}") from None
+    return item
 
 
 def check_topic(topic: str) -> None:

@@ -16,9 +16,6 @@ from .task import Owner, Task
 
 def checked_event(app: Owner, topic: str, item: NewItem, *, in_job: bool) -> NewItem:
     """Raises `TypeError`, or warns once for each handler. A refusal `in_job` could kill that job during a deploy."""
-    # It runs the constructors of the handlers' arguments, which a program for 0.5.0 does not expect here.
-    if not app._declared.has_new_defaults:
-        return item
     for task in list(app.tasks.values()):
         if any(matches(pattern, topic) for pattern in task.topics) and (why := _misfit(task, item)):
             if not in_job:

@@ -3,14 +3,22 @@
 import contextlib
 import dataclasses
 import logging
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+import re
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
+from typing import TypeVar
 
+from .._plain.steps import Steps
+from ..errors import InvalidRequest
 from ..values import NewItem
 from .job import Job
-from .limits import has_room
+from .limits import fits, has_room
+from .options import Mistake
 
 log = logging.getLogger("ftqueue")
+T = TypeVar("T")
+# The headers of W3C, Zipkin, Jaeger, OpenTracing, X-Ray, Google, Datadog and Sentry.
+_OF_TRACE = re.compile(r"trace|baggage|^b3$|^x-b3-|^uberctx-|^x-datadog-", re.IGNORECASE)
 
 
 @dataclasses.dataclass(kw_only=True)
@@ -23,10 +31,9 @@ class Send:
         topic: The topic of an event; otherwise empty.
         items: The items, without what hooks add. Do not change them.
         follow_up: True for `Job.then`, `Job.publish`, siblings and children. They are stored after the hook has ended.
-        headers: A hook adds headers for all items here, before it yields. An item's own headers win. A header is left
-            out if the item would exceed a limit, or if it would take the item's headers past 4,096 bytes, which
-            replicas before 0.4.0 refuse. All are left out of a send with a `request_id`, because its repeat must be
-            the same request.
+        headers: A hook adds headers for all items here, before it yields. An item's own headers win. The send
+            raises `ValueError` if an item has no room for them. The repeat of a `request_id` needs the same headers.
+            Those of traces are left out in both cases, such as all with `trace` or `baggage` in their names.
         ids: After a send that succeeded, the items' ids; None for a skipped item. Empty for a follow-up or an event.
         endpoints: `HOST:PORT` of the replicas, as the app lists them.
     """
@@ -39,6 +46,7 @@ class Send:
     headers: dict[str, str] = dataclasses.field(default_factory=dict)
     ids: Sequence[int | None] = ()
     endpoints: Sequence[str] = ()
+    _request_id: str | None = dataclasses.field(default=None, repr=False)
 
 
 class Hook:
@@ -90,12 +98,28 @@ def remove_hook(hook: Hook) -> None:
 
 
 @contextlib.contextmanager
-def around_send(of_app: Sequence[Hook], send: Send, request_id: str | None = None) -> Iterator[list[NewItem]]:
+def around_send(of_app: Sequence[Hook], send: Send) -> Iterator[list[NewItem]]:
     """Gives the items with the hooks' headers."""
     with _nested(hook.around_send(send) for hook in [*_of_process, *of_app]):
+        needed = {name: value for name, value in send.headers.items() if not _OF_TRACE.search(name)}
         # The cluster refuses a repeat that differs from the first request, as one with another trace id would.
-        added = send.headers if send.follow_up or request_id is None else {}
-        yield [_with_headers(item, added) for item in send.items]
+        traces = {} if send._request_id else {name: it for name, it in send.headers.items() if name not in needed}
+        yield [_with_headers(item, needed, traces) for item in send.items]
+
+
+def store_once(send: Send, whole: list[NewItem], store: Callable[[list[NewItem]], Steps[T]]) -> Steps[T]:
+    """Stores `whole`, which `around_send` has given. The first try of a `request_id` can have lacked those headers."""
+    try:
+        return (yield from store(whole))
+    except InvalidRequest as error:
+        if error.reason != "REQUEST_REUSED" or whole == send.items:
+            raise
+    try:
+        return (yield from store(list(send.items)))
+    except InvalidRequest as error:
+        if error.reason == "REQUEST_REUSED":
+            error.message += f". A repeat needs the same job, and the same headers from hooks: {sorted(send.headers)}"
+        raise
 
 
 def follow_up_event(of_app: Sequence[Hook], endpoints: Sequence[str], topic: str, item: NewItem) -> NewItem:
@@ -112,14 +136,15 @@ def around_job(of_app: Sequence[Hook], job: Job) -> AbstractContextManager[None]
     return _nested(hook.around_job(job) for hook in [*_of_process, *of_app])
 
 
-def _with_headers(item: NewItem, added: Mapping[str, str]) -> NewItem:
-    """The item with those of the hooks' headers that fit. A long trace context must not make a send fail."""
-    headers = item.headers
-    for name, value in added.items():
+def _with_headers(item: NewItem, needed: Mapping[str, str], traces: Mapping[str, str]) -> NewItem:
+    """A job can depend on a header, but a long trace context must not make a send fail."""
+    headers = {**needed, **item.headers} if needed else item.headers
+    if len(headers) > len(item.headers) and not fits(item, headers):
+        cure = "a job can have 16 headers, with 1 MiB and 4 KiB for those and its arguments"
+        raise Mistake(f"the job has no room for the headers {sorted(needed)} of hooks: {cure}")
+    for name, value in traces.items():
         if has_room(item, more := {name: value, **headers}):
             headers = more
-        else:
-            log.warning("the header %r of a hook is left out: the item has no room for it", name)
     return item if headers is item.headers else dataclasses.replace(item, headers=headers)
 
 

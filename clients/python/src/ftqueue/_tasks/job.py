@@ -6,7 +6,7 @@ import logging
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from datetime import timedelta
-from typing import Any, ParamSpec, Protocol, Unpack
+from typing import Any, ParamSpec, Protocol, Unpack, cast
 
 from .._flows.methods import FlowMethods
 from .._flows.values import LABEL, Ending, sibling_label
@@ -25,6 +25,7 @@ class Retry(Exception):
     """Raise it to end this attempt and choose when the next one begins, up to 366 days from now.
 
     The attempt counts. Without `delay`, the queue's policy decides, as for any other exception. A negative delay is 1 s.
+    A number or a timedelta in the place of `why` is the delay.
 
     Raises:
         ValueError: The delay is too long. Unless the job catches this, it is dead at once.
@@ -34,8 +35,10 @@ class Retry(Exception):
     delay: Seconds | None = None
 
     def __init__(self, why: str = "", *, delay: Seconds | None = None) -> None:
-        if delay is None and (isinstance(why, int | float | timedelta) or str(why).isdecimal()):
-            log.warning("Retry(%r) takes that as the reason: for a delay, write Retry(delay=%r)", why, why)
+        if delay is None and isinstance(cast(object, why), int | float | timedelta):
+            why, delay = "", cast(Seconds, why)
+        elif delay is None and str(why).isdecimal():
+            log.warning("Retry(%r) takes that text as the reason: for a delay, write Retry(delay=%s)", why, why)
         super().__init__(why)
         self.delay = None if delay is None else _checked(delay)
 
@@ -74,7 +77,6 @@ class FlowError(Refused):
     """A child has failed, or a flow's code has a mistake. The job is dead at once, even if it catches this.
 
     It keeps its checkpoint, so `Client.retry_flow` resumes it.
-    Without `defaults`, a call after a failed step raises it too.
     """
 
 
@@ -142,8 +144,7 @@ class Job(FlowMethods):
         self._in_transaction: Callable[[], bool] = bool
         # For how many seconds its result is kept, once that is among the follow-ups.
         self._keep_result = 0.0
-        # Whether the keys of its events hold within their topics, and what adds the hooks' headers. The worker sets both.
-        self._scopes_keys = False
+        # What adds the hooks' headers to its events. The worker sets it.
         self._hooked: Callable[[str, NewItem], NewItem] = lambda _, item: item
 
     @property
@@ -163,6 +164,8 @@ class Job(FlowMethods):
 
     def then(self, task: Sendable[P], /, *args: P.args, **kwargs: P.kwargs) -> None:
         """Sends a task if this job succeeds, in one step with its ack. So it is neither lost nor sent twice.
+
+        If the queue keeps this job's key, a follow-up with that key would be skipped. The job then waits for mended code.
 
         Raises:
             TypeError: As `Task.send` does.
@@ -185,7 +188,7 @@ class Job(FlowMethods):
 
     def publish(self, topic: str, arguments: Mapping[str, Any] | None = None, **options: Unpack[ItemOptions]) -> None:
         """`App.publish` as a follow-up: it happens if this job succeeds, in one step with its ack. It raises as `then`."""
-        item = self._hooked(topic, events.new_event(topic, arguments, options, scoped=self._scopes_keys))
+        item = self._hooked(topic, events.new_event(topic, arguments, options))
         try:
             events.check_topic(topic)
             self._note(self.events, topic, item, len(topic.encode()))

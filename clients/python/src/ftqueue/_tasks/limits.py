@@ -12,18 +12,21 @@ MAX_SCHEDULED = 32 << 10
 MAX_REQUEST = convert.MAX_BYTES + (8 << 10)
 _MAX_NAME = 100
 _MAX_HEADERS = 16
-# The most bytes of headers until all replicas run 0.4.0.
+# The bytes of headers that fit beside any body.
 _SHORT_HEADERS = 4096
 # The most bytes of a body and its headers together.
 _MAX_PAYLOAD = convert.MAX_BYTES + _SHORT_HEADERS
 _MAX_AHEAD = 366 * 86_400
 
 
+def fits(item: NewItem, headers: Mapping[str, str]) -> bool:
+    """Whether the cluster takes the item with these headers in the place of its own."""
+    return len(headers) <= _MAX_HEADERS and len(convert.new_item(item).body) + header_bytes(headers) <= _MAX_PAYLOAD
+
+
 def has_room(item: NewItem, headers: Mapping[str, str]) -> bool:
-    """Whether each cluster that takes the item also takes it with these headers in the place of its own."""
-    is_short = header_bytes(item.headers) <= _SHORT_HEADERS
-    room = _SHORT_HEADERS if is_short else _MAX_PAYLOAD - len(convert.new_item(item).body)
-    return len(headers) <= _MAX_HEADERS and header_bytes(headers) <= room
+    """`fits` for headers that a job can do without. Short ones stay short, because 100 children share a request."""
+    return fits(item, headers) and not header_bytes(item.headers) <= _SHORT_HEADERS < header_bytes(headers)
 
 
 def header_bytes(headers: Mapping[str, str]) -> int:

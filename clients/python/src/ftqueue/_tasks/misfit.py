@@ -8,11 +8,13 @@ from datetime import UTC, datetime
 
 from ..values import Item
 from .arguments import HEADER
-from .job import Retry
+from .job import Job, Retry
 
 # In seconds: how long after it was due an item waits like that, and the range of the delay between two offers.
 _PATIENCE = 86_400
-_SHORTEST, _LONGEST = 1, 60
+_SHORTEST, LONGEST_OFFER = 1, 60
+# The same for a job whose function must run again each time.
+_AFTER_MISTAKE = 600
 # How long a signal waits for a worker that can read it.
 _PATIENCE_OF_SIGNAL = 3600
 # Each job of Django's backend has this header.
@@ -24,9 +26,9 @@ OTHER_CODE = "waits for a worker with other code: "
 class Misfit(Retry):
     """The item goes back untried, for `wait` seconds. Its last error begins with `lead`."""
 
-    def __init__(self, error: Exception, wait: float, lead: str = "") -> None:
+    def __init__(self, error: Exception, wait: float, lead: str = "", *, has_begun: bool = False) -> None:
         super().__init__(f"{type(error).__name__}: {error}")
-        self.wait, self.lead = wait, lead
+        self.wait, self.lead, self.has_begun = wait, lead, has_begun
 
 
 def unknown_task(item: Item) -> Exception:
@@ -49,10 +51,16 @@ def misfit(item: Item, error: Exception, lead: str = "") -> Exception:
     return Misfit(error, delay, lead) if (delay := next_offer(item)) else error
 
 
+def mistaken(job: Job, error: Exception) -> Exception:
+    """`misfit` for a job whose function has begun, and has made a send that would be lost."""
+    can_wait = next_offer(job.item) and 1 not in (job._max_attempts, job.item.max_attempts)
+    return Misfit(error, _AFTER_MISTAKE, OTHER_CODE, has_begun=True) if can_wait else error
+
+
 def next_offer(item: Item) -> float | None:
     """In how many seconds a job that cannot run yet is tried again. None if its attempts must count by now."""
     # A flow can wake at any age, and nothing tells when it did.
-    return offer_after(age_of(item)) or (_LONGEST if item.saved and item.saved.checkpoint else None)
+    return offer_after(age_of(item)) or (LONGEST_OFFER if item.saved and item.saved.checkpoint else None)
 
 
 def age_of(item: Item) -> float:
@@ -63,7 +71,7 @@ def age_of(item: Item) -> float:
 
 def offer_after(age: float) -> float | None:
     """The same for a job that has waited for so many seconds."""
-    return min(max(age / 10, _SHORTEST), _LONGEST) if age < _PATIENCE else None
+    return min(max(age / 10, _SHORTEST), LONGEST_OFFER) if age < _PATIENCE else None
 
 
 def next_offer_of_signal(sent: datetime | None, deadline: datetime | None) -> float | None:

@@ -1,11 +1,20 @@
-"""What the options of tasks and of sends take. Otherwise a wrong type would fail later, in words that name no option."""
+"""What the options of tasks and of sends take. Otherwise a mistake would lose jobs, or fail later in unclear words."""
 
-from collections.abc import Callable, Iterable, Mapping
+import re
+from collections.abc import Callable, Container, Iterable, Mapping
 from datetime import datetime
 from numbers import Number
 from typing import Any, SupportsIndex
 
 from .._plain import convert
+from ..values import NewItem, Seconds
+from . import limits
+
+_FIELD = re.compile(r"\{(\w+)[}.\[:!]")
+
+
+class Mistake(ValueError):
+    """A send would lose its job. A job that makes it waits for mended code, because it can be older than the check."""
 
 
 def _is_time(value: Any) -> bool:
@@ -50,3 +59,33 @@ def check_types(options: Mapping[str, object]) -> None:
             # A text is a fit type for a time, as "30" is.
             kind = ValueError if takes[0] is _is_time and isinstance(value, str) else TypeError
             raise kind(f"{name} takes {takes[1]}{shown}")
+
+
+def check_plain(options: Mapping[str, object], parameters: Container[str]) -> None:
+    """Raises `ValueError` for an empty scope, and for a send's own key or group that is written as a template.
+
+    That text is never filled in, because it can come from a user.
+    """
+    if options.get("key_scope") == "":
+        raise Mistake('key_scope cannot be empty: give the tasks that share keys one scope, such as "orders"')
+    for name in ("key", "group"):
+        if isinstance(text := options.get(name), str) and any(it in parameters for it in _FIELD.findall(text)):
+            why = f"all jobs would share the {name} {text!r}, because only @app.task fills in templates"
+            raise Mistake(f"{why}: write an f-string, whose result has no such braces")
+
+
+def check_due(item: NewItem, max_age_of_queue: Seconds | None = None) -> None:
+    """Raises `ValueError` if the job could never run."""
+    for whose, age in (("its", item.max_age), ("its queue's", max_age_of_queue)):
+        if age and (item.delay or item.due_time) and convert.seconds(age) <= limits.ahead(item):
+            raise Mistake(f"it would be removed before it is due: shorten its delay, or raise {whose} max_age")
+
+
+def check_for_events(options: Mapping[str, object], task: str) -> None:
+    """Raises `ValueError` for an option of a subscriber that its events would go without."""
+    for name in ("key", "group", "replace"):
+        if options.get(name):
+            raise ValueError(f"the {name} of the task {task} cannot hold for events: give it to publish instead")
+    if options.get("on_failure"):
+        cure = "let it pass the work by job.then to a task without topics, and give that one the on_failure"
+        raise ValueError(f"the on_failure of the task {task} cannot run for events: {cure}")

@@ -13,7 +13,7 @@ from typing import Any
 from .._plain import find, items, pb, queues
 from .._plain.session import Session
 from .._plain.steps import Steps
-from ..errors import Denied, Full, InvalidRequest, NotFound, Unsupported
+from ..errors import Denied, Full, InvalidRequest, NotFound
 from ..values import Filter, Item, Schedule
 from .arguments import HEADER
 from .register import Note, Register, new_note
@@ -49,7 +49,7 @@ class Orphans:
                 yield from self._register.write(notes)
         except NotFound:
             pass
-        except (Denied, Full, Unsupported) as error:
+        except (Denied, Full) as error:
             log.warning(_REFUSED, queue, error)
 
     def settle(self, queue: str, notes: Iterable[Note], own: Collection[str]) -> Steps[None]:
@@ -63,7 +63,7 @@ class Orphans:
                     continue
             except NotFound:
                 pass
-            except (Denied, InvalidRequest, Unsupported) as error:
+            except (Denied, InvalidRequest) as error:
                 log.warning(_REFUSED, queue, error)
             yield from self._register.remove([note])
 
@@ -100,7 +100,7 @@ class Orphans:
         if item.key:
             # As at a firing, the key that an earlier one has kept must not skip it.
             request = pb.FreeKeyRequest(queue=queue, key=item.key, key_scope=item.key_scope)
-            with contextlib.suppress(Denied, Unsupported, NotImplementedError):
+            with contextlib.suppress(Denied, NotImplementedError):
                 yield from self._session.call("FreeKey", request)
         # All workers of the release do this, and the name makes it count once.
         name = f"firing/{queue}/{successor}/{_millis(job.due_time)}"

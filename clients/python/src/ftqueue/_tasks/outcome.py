@@ -63,7 +63,7 @@ def raised(job: Job, error: BaseException, *, after_signal: bool = False) -> Giv
         # Only once for each item: its last error shows that this has happened before.
         level = logging.DEBUG if job.item.last_error == stored_error(why) else logging.WARNING
         log.log(level, "%r waits for another worker: %s", job, str(error))
-        return GiveBack(why, error.wait, untried=True, not_begun=not job._ending)
+        return GiveBack(why, error.wait, untried=True, not_begun=not (job._ending or error.has_begun))
     text, inner = describe(error), leaves(error)
     retry = longest_retry(inner)
     delay = None if retry is None or retry.delay is None else seconds(retry.delay)
@@ -115,9 +115,6 @@ def excused(job: Job, why: str, mark: str = "") -> GiveBack:
     """The job has begun, and could not finish through no fault of its own. That costs no attempt, unless it has only one."""
     if has_single_attempt(job):
         return failed(job, why, is_final=True)
-    if job.item.max_attempts is None and job.attempts == 1:
-        # A replica before 0.5.0 does not say whether this was the only attempt.
-        return dataclasses.replace(failed(job, why + mark), delay=0, is_fault=False)
     log.warning("%r does not count: %s", job, why + mark)
     return GiveBack(why + mark, untried=True)
 

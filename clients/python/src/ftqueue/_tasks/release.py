@@ -17,7 +17,7 @@ from datetime import datetime, timedelta
 from .._plain import queues, topics
 from .._plain.session import Session
 from .._plain.steps import Steps, run_async
-from ..errors import Denied, Error, Full, InvalidRequest, NotFound, Unsupported
+from ..errors import Denied, Error, Full, InvalidRequest, NotFound
 from . import events, neighbours, undo
 from .declared import Declared, names_of
 from .missing import Missing
@@ -32,7 +32,7 @@ SILENCE = timedelta(seconds=60)
 # Further workers share notes, so that a round costs the same with any number of workers.
 _WORKER_NOTES = 64
 _REMEMBERED = 100
-# Begins the id of a release. The ids of 0.5.0 name no language, and have no dash.
+# Begins the id of a release. A stored id without a dash names no language.
 _LANGUAGE = "py-"
 _TWICE = (
     "queue %r also has the %s %r, from another release. If that task has moved to %r, its jobs are sent twice: "
@@ -83,7 +83,7 @@ class Release:
         try:
             yield from self._apply((yield from self._announce()))
         except Error as error:
-            if not isinstance(error, Denied | Unsupported | Full) and error.reason != "CLOCKS_DIFFER":
+            if not isinstance(error, Denied | Full) and error.reason != "CLOCKS_DIFFER":
                 raise
             self._is_alone, self._reason = not error.temporary, error.reason
             yield from self._missing.declare(self._declared.all(self._session))
@@ -325,7 +325,7 @@ class Release:
 
 
 def _served(workers: Iterable[Note], claims: dict[str, list[str]]) -> set[str]:
-    # The worker note of an older library names no queues.
+    # A stored note can lack its queues.
     return {queue for it in workers for queue in it.fields.get("queues") or claims.get(it.fields["release"], ())}
 
 

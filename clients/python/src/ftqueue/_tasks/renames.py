@@ -43,8 +43,7 @@ class Renames:
         self._session, self._declared, self._tasks = session, declared, tasks
         self._register = Register(session, declared.app)
         # Only a name tells the app's earlier tasks from those of another app.
-        is_on = declared.has_new_defaults and declared.app
-        self._queues = sorted({*served, *(task.queue for task in tasks.values())}) if is_on else []
+        self._queues = sorted({*served, *(task.queue for task in tasks.values())}) if declared.app else []
 
     def find(self) -> Steps[list[tuple[str, str]]]:
         """The queue and the warning of each. It only reads."""
@@ -57,8 +56,8 @@ class Renames:
         """Warns, and notes the tasks. With `accept`, these warnings are the last. It raises no `Error`."""
         for queue, settings in self._declared.settings.items():
             keeps_keys = settings.get("keep_keys") or settings.get("key_window")
-            if keeps_keys and self._declared.has_new_defaults and not self._declared.app:
-                cure = 'give the app a name, as in App(name="shop", defaults="0.6")'
+            if keeps_keys and not self._declared.app:
+                cure = 'give the app a name, as in App(name="shop")'
                 log.warning("queue %r keeps keys, and a renamed task would lose them unnoticed: %s", queue, cure)
         # Jobs must run, and a deploy step needs no permission on the register.
         with contextlib.suppress(Error):

@@ -6,15 +6,17 @@ import shlex
 from collections.abc import Callable, Coroutine
 from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, cast, overload
 
+from .._flows import unchecked
 from .._plain import convert, flows
 from .._plain.steps import Steps, run, run_async
-from ..values import Item, Seconds, key_within
+from ..values import Item, Seconds
 from . import results
-from .arguments import HEADER, RETURNED
+from .arguments import HEADER, RETURNED, TYPED
 from .job import Job, Refused
 from .limits import shortened
 from .offshoots import current_lease
 from .options import check_types
+from .stubs import has_code
 from .task import Owner, TaskOptions, TypedTask
 
 P = ParamSpec("P")
@@ -55,18 +57,12 @@ class ResultTask(TypedTask[P, R], Generic[P, R]):
     def _result(self, id: int | None, key: str | None, timeout: Seconds | None) -> Steps[R]:
         if not id and not key:
             raise TypeError(f"give an id or a key: {flows.NO_ID}")
-        own, key = self._stored(key), key and key_within(self.name, key)
         seconds = math.inf if timeout is None else convert.seconds(timeout)
         if seconds and current_lease() is not None:
             message = "a job waits for a result of %s, and workers deadlock if all slots do: use job.spawn and job.join"
             self._warn(message, self.name)
-        session, stored, scope = self._app.client._session, key and shortened(key), self._scope_to_read
-        # `using` can have given a job a plain key, although the task's keys are `Scoped`.
-        if own != stored and not self._is_own(
-            (yield from results.wait(session, self.queue, id, stored, scope, seconds, ended=False))
-        ):
-            key = stored = own
-        found = yield from results.wait(session, self.queue, id, stored, scope, seconds)
+        session, stored = self._app.client._session, key and shortened(key)
+        found = yield from results.wait(session, self.queue, id, stored, self._scope_to_read, seconds)
         if (
             not found
             or found.body_lost
@@ -85,7 +81,13 @@ class ResultTask(TypedTask[P, R], Generic[P, R]):
             plain = json.loads(found.body)[RETURNED]
         except (ValueError, TypeError, KeyError, RecursionError):
             raise ValueError(f"the result of {self.name} is not a JSON object with {RETURNED!r}") from None
-        return cast(R, self._return_codec.decode_known({RETURNED: plain}, found.headers)[RETURNED])
+        try:
+            return cast(R, self._return_codec.decode_known({RETURNED: plain}, found.headers)[RETURNED])
+        except ValueError:
+            # Nothing else tells a result that was stored unchecked: see `_flows.unchecked`.
+            if TYPED in found.headers or not has_code(self):
+                raise
+        return cast(R, plain)
 
     def _is_own(self, item: Item | None) -> bool:
         return bool(item and (item.topic or item.headers.get(HEADER, self.name) == self.name))
@@ -93,7 +95,7 @@ class ResultTask(TypedTask[P, R], Generic[P, R]):
     def _returned(self, job: Job, value: object) -> None:
         super()._returned(job, value)
         try:
-            body, typed = self._return_codec.encode({RETURNED: value})
+            body, typed = unchecked.write_value(self._return_codec, value, job.item)
             if len(body) > convert.MAX_BYTES:
                 raise ValueError(f"it has {len(body):,} bytes, but can have up to 1 MiB: {convert.SEND_A_NAME}")
             for item in results.new_items(job.item, body, {**typed, HEADER: self.name}, self.keep_result):

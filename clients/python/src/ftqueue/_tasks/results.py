@@ -14,7 +14,7 @@ from functools import partial
 from .._plain import letters, pb, queues
 from .._plain.session import Session
 from .._plain.steps import Steps, Wait
-from ..errors import Denied, NotFound, Unavailable, Unsupported
+from ..errors import Denied, NotFound, Unavailable
 from ..values import Item, NewItem
 from .host import TaskFacts
 from .limits import shortened
@@ -120,7 +120,7 @@ def unless_outdated(session: Session, job: Item | None, scope: str) -> Steps[Ite
     """None for a dead job if its kept key shows that another job has come after it, and is gone."""
     # A key that was kept before a job with `replace` does not skip that job.
     if job and job.state == "dead" and not job.replace:
-        with contextlib.suppress(NotFound, Unsupported):
+        with contextlib.suppress(NotFound):
             key = yield from session.call("GetKey", pb.GetKeyRequest(queue=job.queue, key=job.key, key_scope=scope))
             if key.HasField("kept_for") and not 0 < key.holder <= job.id:
                 return None
@@ -128,9 +128,9 @@ def unless_outdated(session: Session, job: Item | None, scope: str) -> Steps[Ite
 
 
 def wait(
-    session: Session, queue: str, id: int | None, key: str | None, scope: Scope, timeout: float, *, ended: bool = True
+    session: Session, queue: str, id: int | None, key: str | None, scope: Scope, timeout: float
 ) -> Steps[Item | None]:
-    """`find`, until the job has ended; without `ended`, until a replica answers.
+    """`find`, until the job has ended.
 
     Raises `TimeoutError`, or `Unavailable` if the last look got no answer.
     """
@@ -142,7 +142,7 @@ def wait(
             if time.monotonic() >= began + timeout:
                 raise
         else:
-            if not ended or not found or found.queue != queue or found.state == "dead":
+            if not found or found.queue != queue or found.state == "dead":
                 return found
             if time.monotonic() >= began + timeout:
                 raise TimeoutError(f"item {found.id} of queue {queue!r} is still {found.state} after {timeout:g} s")

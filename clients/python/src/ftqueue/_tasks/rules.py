@@ -6,11 +6,10 @@ import logging
 from collections.abc import Collection, Mapping
 
 from .._flows.values import ON_FAILURE
-from .._plain import failure, pb
+from .._plain import pb
 from .._plain.session import Session
 from .._plain.steps import Steps, run_async
-from ..errors import Error, NotFound, Unavailable
-from .declared import Declared
+from ..errors import Error, NotFound, Unavailable, Unsupported
 from .host import TaskFacts
 
 log = logging.getLogger("ftqueue")
@@ -103,9 +102,7 @@ class Rule:
             raise NotFound("this worker declares nothing: call app.declare()", reason="NOT_DECLARED")
         request = pb.SetQueueRequest(queue=queue)
         getattr(request, self.field).update(changes)
-        answer = yield from self._session.call("SetQueue", request)
-        if not self._wanted[queue].keys() <= self._read(answer.queue).keys():
-            raise failure.too_old("one of the endpoints", self.what)
+        yield from self._session.call("SetQueue", request)
 
     def _read(self, queue: pb.Queue) -> Mapping[str, int]:
         raise NotImplementedError
@@ -127,7 +124,6 @@ class _Attempts(Rule):
 
 def rules_of(
     session: Session,
-    declared: Declared,
     tasks: Mapping[str, TaskFacts],
     queues: Collection[str],
     *,
@@ -137,10 +133,10 @@ def rules_of(
     attempts = {
         name: min(task.max_attempts, _MOST_ATTEMPTS)
         for name, task in tasks.items()
-        if declared.has_new_defaults and task.max_attempts > DEFAULT_ATTEMPTS and len(name.encode()) <= LONGEST_NAME
+        if task.max_attempts > DEFAULT_ATTEMPTS and len(name.encode()) <= LONGEST_NAME
     }
     return [_Handlers(session, tasks, handled, queues, may_set), _Attempts(session, tasks, attempts, queues, may_set)]
 
 
 def _is_outage(error: Error) -> bool:
-    return isinstance(error, Unavailable) and error.reason != "UPGRADE_UNDER_WAY"
+    return isinstance(error, Unavailable | Unsupported)

@@ -1,9 +1,11 @@
-"""How a declared schedule is stored."""
+"""How a declared schedule is stored, and how its jobs get their time."""
 
 import contextlib
 import dataclasses
+import functools
 import logging
 from collections.abc import Collection
+from datetime import tzinfo
 from typing import NamedTuple
 
 from .._plain import queues
@@ -11,7 +13,8 @@ from .._plain.session import Session
 from .._plain.steps import Steps
 from ..errors import Denied, NotFound
 from ..values import Item, NewItem
-from .arguments import HEADER
+from .arguments import HEADER, ZONE
+from .cron import zone_named
 from .limits import shortened
 
 log = logging.getLogger("ftqueue")
@@ -58,3 +61,19 @@ class NewSchedule(NamedTuple):
             if is_shared and task and task not in tasks:
                 return dataclasses.replace(item, key=shortened(f"{item.headers[HEADER]}:{item.key}")), task
         return item, ""
+
+
+def in_its_zone(item: Item) -> Item:
+    """The job with its due time in its schedule's zone. In UTC, Berlin's run of 1 February would say January."""
+    if ZONE in item.headers and item.due_time and (zone := _known_zone(item.headers[ZONE])):
+        return dataclasses.replace(item, due_time=item.due_time.astimezone(zone))
+    return item
+
+
+@functools.lru_cache(100)
+def _known_zone(name: str) -> tzinfo | None:
+    try:
+        return zone_named(name)
+    except (LookupError, ValueError, OSError):
+        log.error("due times stay in UTC, because this machine lacks the time zone %r: install tzdata", name)
+        return None

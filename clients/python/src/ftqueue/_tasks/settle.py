@@ -18,8 +18,10 @@ from .._plain.steps import run_async
 from ..client import AsyncClient
 from ..errors import Denied, Error, Full, InvalidRequest, LeaseLost, Unavailable, Unsupported
 from . import outcome
+from .chains import check_chain
 from .declared import Declared
 from .job import Job
+from .misfit import mistaken
 from .outcome import GiveBack
 from .piggyback import Piggyback
 from .results import Bounds
@@ -31,14 +33,9 @@ T = TypeVar("T")
 # In seconds.
 _PAUSE = 0.5
 _WARN_EVERY = 10
-_LONGEST_OLD_DELAY = 12 * 3600
 # So that a test ends even if its queue allows any number of attempts.
 _MOST_AT_ONCE = 100
 _FINAL = ("TOO_MANY_COPIES", "SIBLINGS_NOT_ALLOWED")
-_OWN_KEY = (
-    "its follow-up with its own key was skipped. With keep_keys or key_window a job cannot send itself again: "
-    "snooze it, or give the follow-up another key"
-)
 
 
 class Settler:
@@ -53,7 +50,6 @@ class Settler:
         self.tracebacks = Tracebacks(client._session)
         self._draining = draining
         self._warned = -math.inf
-        self._has_told_of_key = False
         self._acks = Together[int, list[int]](lambda leases: self.persist(lambda: client.ack(leases)))
         self.piggyback = Piggyback()
         self._results = Together(self._commit_results)
@@ -94,13 +90,23 @@ class Settler:
         """Returns whether the error is one. A worker that is refused from its start is set up wrongly, and must end."""
         is_refused = self.has_started and locks_out(error)
         self.outage = "no replica answers" if isinstance(error, Unavailable) else "it is refused" if is_refused else ""
+        if isinstance(error, Unsupported):
+            self.outage = "the cluster has not finished its upgrade"
         self.was_cut_off |= bool(self.outage)
         return bool(self.outage)
 
-    async def succeeded(self, job: Job) -> Error | None:
-        """Returns the cluster's refusal, if any."""
+    async def succeeded(self, job: Job) -> Exception | None:
+        """Returns the refusal, if any."""
         has_follow_ups = job.follow_ups or job.events or job._siblings
         try:
+            session = self._client._session
+            if (
+                has_follow_ups
+                and job.item.key
+                and (mistake := await self.persist(lambda: run_async(check_chain(session, job))))
+            ):
+                await self.release(job, outcome.raised(job, mistaken(job, mistake)))
+                return mistake
             if job._ending:
                 await self._end_in_flow(job, job._ending, can_share=not has_follow_ups)
                 return None
@@ -125,7 +131,7 @@ class Settler:
                 await self.release(job, outcome.excused(job, why))
             else:
                 # Another attempt would only repeat the job's work and get the same answer.
-                is_final = isinstance(error, InvalidRequest | Denied | Unsupported | Full) or error.reason in _FINAL
+                is_final = isinstance(error, InvalidRequest | Denied | Full) or error.reason in _FINAL
                 await self.release(job, outcome.failed(job, why, is_final=is_final))
             return error
         # A repeated call, such as a Receive with acks, also reports the leases that its own first try has ended.
@@ -144,7 +150,7 @@ class Settler:
             if self._hurried[job.item.queue, job.id] < _MOST_AT_ONCE:
                 back = dataclasses.replace(back, delay=0)
         try:
-            await self.persist(lambda: self._release(job, back, back.delay))
+            await self.persist(lambda: self._release(job, back))
             if back.traceback and not back.untried:
                 self.tracebacks.add(job.item.queue, job.item.lease, back.traceback)
         except Error as error:
@@ -155,23 +161,16 @@ class Settler:
         with contextlib.suppress(Error):
             await self._client.release([job.item])
 
-    async def _release(self, job: Job, back: GiveBack, delay: float | None) -> None:
-        try:
-            await self._client.release(
-                [job.item],
-                error=back.error,
-                delay=delay,
-                untried=back.untried,
-                snooze=back.snooze,
-                dead=back.dead,
-                not_begun=back.not_begun,
-            )
-        except Error as error:
-            is_too_old = isinstance(error, InvalidRequest) or error.reason == "UPGRADE_UNDER_WAY"
-            if not is_too_old or (delay or 0) <= _LONGEST_OLD_DELAY:
-                raise
-            log.warning("%r waits for only 12 h: a longer delay needs 0.5.0 on all replicas", job)
-            await self._release(job, back, _LONGEST_OLD_DELAY)
+    async def _release(self, job: Job, back: GiveBack) -> None:
+        await self._client.release(
+            [job.item],
+            error=back.error,
+            delay=back.delay,
+            untried=back.untried,
+            snooze=back.snooze,
+            dead=back.dead,
+            not_begun=back.not_begun,
+        )
 
     async def _end_in_flow(self, job: Job, ending: Ending, *, can_share: bool) -> None:
         if ending.is_done:
@@ -210,12 +209,12 @@ class Settler:
     async def _commit(self, job: Job, result: bytes | None = None) -> None:
         results = {job.item.lease: result} if result else {}
 
-        async def commit() -> list[int | None]:
+        async def commit() -> None:
             is_stopping = self._draining.is_set()
             try:
                 if job._keep_result:
                     await run_async(self.bounds.check(job.item.queue, job._keep_result))
-                return await self._client.commit(
+                await self._client.commit(
                     [job.item],
                     job.follow_ups,
                     publishes=job.events,
@@ -232,15 +231,9 @@ class Settler:
         try:
             # After a try that was executed the lease is gone, so a repeated call cannot push again.
             patience = values.SPACE_PATIENCE if result or job._siblings else math.inf
-            ids = await self.persist(commit, for_space=patience, even_in_queue=bool(job._siblings))
+            await self.persist(commit, for_space=patience, even_in_queue=bool(job._siblings))
         finally:
             self.waiting.pop(job.item.lease, None)
-        sent = [(queue, item) for queue, items in job.follow_ups.items() for item in items]
-        # A debounced follow-up gives way to a later send.
-        skipped = {(queue, it.key) for (queue, it), id in zip(sent, ids, strict=False) if id is None and not it.replace}
-        if job.item.key and (job.item.queue, job.item.key) in skipped and not self._has_told_of_key:
-            self._has_told_of_key = True
-            log.warning("%r: %s", job, _OWN_KEY)
 
     def _full_queues(self, job: Job, error: Full) -> list[str]:
         if "queue" in error.metadata:

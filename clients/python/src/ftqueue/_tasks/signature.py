@@ -2,7 +2,6 @@
 
 import contextlib
 import inspect
-import logging
 import re
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -10,7 +9,6 @@ from typing import Any
 from .._json.hints import signature_of
 from .job import Job, Reject
 
-log = logging.getLogger("ftqueue")
 _NAMES_OF_A_JOB = re.compile(r".*job.*|_.*|j|t|self|task|ctx|context|attempt|unused", re.IGNORECASE)
 _ONLY_OF_A_JOB = {"then", "attempts", "item", "cancelled", "follow_ups", "step", "spawn", "progress"}
 _TYPES_OF_ARGUMENTS = re.compile(r"(str|int|float|bool|bytes|list|dict|tuple|set|UUID|Decimal|date|datetime)\b")
@@ -40,30 +38,23 @@ class Binder:
 
 
 def signature_without_job(function: Callable[..., object], name: str) -> inspect.Signature:
-    """Raises `TypeError` if the function cannot be a task. Warns if it seems to lack the job."""
+    """Raises `TypeError` if the function cannot be a task, or seems to lack the job."""
     if is_generator(function):
         raise TypeError(f"the task {name} cannot be a generator")
-    warn_of_wrapped_generator(function, name)
     parameters = list(signature_of(function).parameters.values())
     if not parameters or parameters[0].kind > inspect.Parameter.POSITIONAL_OR_KEYWORD:
         raise TypeError(f"the first parameter of the task {name} must take the job, as in def {name}(job, ...)")
     if any(each.kind in (each.POSITIONAL_ONLY, each.VAR_POSITIONAL) for each in parameters[1:]):
         raise TypeError(f"arguments travel by name, so the task {name} cannot have *args or positional-only ones")
     if not _looks_like_job(parameters[0], function):
-        message = "the parameter %r of the task %s gets the job: add `job` before it, or annotate it with ftqueue.Job"
-        log.warning(message, parameters[0].name, name)
+        cure = "add `job` before it, or annotate it with ftqueue.Job"
+        raise TypeError(f"the parameter {parameters[0].name!r} of the task {name} would get the job: {cure}")
     return inspect.Signature(parameters[1:])
 
 
 def is_generator(function: Callable[..., object]) -> bool:
     calls = (function, type(function).__call__)
     return any(inspect.isgeneratorfunction(each) or inspect.isasyncgenfunction(each) for each in calls)
-
-
-def warn_of_wrapped_generator(function: Callable[..., object], name: str) -> None:
-    """Only warns, because the decorator may run the generator. If it returns it, `check_ran` refuses the job."""
-    if is_generator(inspect.unwrap(function, stop=is_generator)):
-        log.warning("the task %s wraps a generator, whose code runs only if the decorator iterates over it", name)
 
 
 def check_ran(returned: object, name: str) -> None:

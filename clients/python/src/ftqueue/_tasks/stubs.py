@@ -25,6 +25,10 @@ def queues_of_stubs(tasks: Collection[Task[Any]], *, any_pass: bool = False) -> 
     return {task.queue for task in tasks} - with_code
 
 
+def has_code(task: Task[Any]) -> bool:
+    return not _is_stub(task, any_pass=True)
+
+
 def _is_stub(task: Task[Any], any_pass: bool) -> bool:
     # Nobody sends to a subscriber, and a decorator can do the work itself.
     if task.topics or not inspect.isfunction(task.function) or hasattr(task.function, "__wrapped__"):

@@ -11,7 +11,7 @@ from typing import TypeVar
 from .._plain import find, letters
 from .._plain.session import Session
 from .._plain.steps import Steps
-from ..errors import Denied, Error, NotFound, Unsupported
+from ..errors import Denied, Error, NotFound
 from ..values import Filter, Item
 from . import results
 from .arguments import HEADER
@@ -39,14 +39,14 @@ class Subscriber:
     def to_retry(self, key: str) -> Steps[list[str]]:
         try:
             return [(yield from self._of_newest(key, with_results=False))]
-        except (Denied, Unsupported):
+        except Denied:
             return self._without_reading()
 
     def to_change(self, key: str, *, one_job: bool = False) -> Steps[list[str]]:
         """The scopes of its jobs with this key. With `one_job`, only that of the job that is not dead."""
         try:
             jobs = [job for job in (yield from self._all(self.queue, key)) if self.sees(job)]
-        except (Denied, Unsupported):
+        except Denied:
             return self._without_reading()
         if one_job and (live := [job for job in jobs if job.state != "dead"]):
             if len(live) > 1:
@@ -57,7 +57,7 @@ class Subscriber:
 
     def to_repeat(self, key: str) -> Steps[list[str]]:
         """An idempotency key counts only within a scope. So such a signal names none, unless it could only go astray."""
-        with contextlib.suppress(Denied, Unsupported):
+        with contextlib.suppress(Denied):
             live = [job for job in (yield from self._all(self.queue, key)) if job.state != "dead"]
             if live and not any(self.sees(job) for job in live):
                 return [self.own]

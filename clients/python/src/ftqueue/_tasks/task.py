@@ -31,17 +31,18 @@ from .._json.hints import signature_of
 from .._json.notes import to_text
 from .._json.write import write
 from .._plain import convert, find, flows, letters, queues
+from .._plain.items import push
 from .._plain.steps import Steps, run, run_async
 from ..client import AsyncClient, Client
 from ..errors import Error, Full, NotFound
-from ..values import Failure, Filter, Item, ItemOptions, NewItem, Scoped, Seconds, key_within
+from ..values import Failure, Filter, Item, ItemOptions, NewItem, Seconds
 from . import limits, parts, templates
 from .arguments import HEADER, Codec, ReturnCodec, note_defaults, passed_on
 from .declared import Declared
-from .hooks import Hook, Send, around_send, has_hooks
+from .hooks import Hook, Send, around_send, has_hooks, store_once
 from .job import Job
 from .lifespan import Lifespan
-from .options import check_names, check_types
+from .options import Mistake, check_due, check_for_events, check_names, check_plain, check_types
 from .results import Scope
 from .signature import Binder, check_ran, signature_without_job
 from .subscriber import Subscriber, in_first
@@ -58,12 +59,13 @@ class TaskOptions(ItemOptions, total=False):
     """The options of `App.task`. Those of `NewItem` are defaults for each send.
 
     Here `key` and `group` are templates of `str.format` for the arguments, such as `"invoice-{number}"`. One of
-    more than 100 bytes is shortened with a hash. In an app with `defaults`, `key_scope` is the task's name. Otherwise
-    all tasks of a queue share its keys, unless those are `Scoped`.
+    more than 100 bytes is shortened with a hash. `key_scope` is the task's name, unless tasks that share keys name one.
 
-    A send warns of a value whose text does not identify it: a set, a dict, a time outside UTC, an object whose `repr`
-    hides a field or shows an address, or None. With `defaults` it raises `TypeError`, but for None only if that is the
-    whole key and not the default. `{name!s}` or a format, as in `{at:%F}`, accepts the text as it is.
+    A send raises `TypeError` for a value whose text does not identify it: a set, a dict, a time outside UTC, or an
+    object whose `repr` hides a field or shows an address. So it does for None, if that is the whole key and not the
+    default. `{name!s}` or a format, as in `{at:%F}`, accepts the text as it is.
+
+    A task with `topics` cannot have `key`, `group`, `replace` or `on_failure`, because its events would go without them.
     """
 
     name: str
@@ -73,7 +75,7 @@ class TaskOptions(ItemOptions, total=False):
     time_limit: Seconds | None
     """A job is stopped after this time, and the attempt has failed. By default there is no limit."""
     max_attempts: int | None
-    """The item is dead after this many attempts. A limit of the queue holds too; with `defaults`, only one that was set."""
+    """The item is dead after this many attempts. A limit that was set for the queue holds too."""
     cron: str | None
     """The cluster sends the task at these times, without arguments. See `Task.schedule`."""
     time_zone: str
@@ -83,8 +85,6 @@ class TaskOptions(ItemOptions, total=False):
     """Its queue loses events that do not fit into it. Otherwise their publisher is refused."""
     batch_queues: str | Sequence[str]
     """Queues in which its batches can start any job, with the worker's permissions. See `Task.after`."""
-    strict: bool
-    """All arguments and the result follow their annotations, also those that are JSON. By default as in the app."""
     on_failure: Callable[[Job, Failure, dict[str, Any]], object] | None
     """Runs as a job of its own after each death of a job of this task. It gets that job's arguments by name."""
 
@@ -101,7 +101,6 @@ class Owner(Protocol):
 
     default_queue: str
     tasks: "dict[str, Task[Any]]"
-    _strict: bool
     _declared: Declared
     _hooks: list[Hook]
     _lifespan: Lifespan
@@ -137,15 +136,16 @@ class Task(Generic[P]):
             raise ValueError("max_attempts must be positive, or None")
         topics = options.get("topics", ())
         self.topics = [topics] if isinstance(topics, str) else list(topics)
+        if self.topics:
+            check_for_events(options, self.name)
         self.keep_result = 0.0
         self.__doc__ = function.__doc__
         self._app = app
         self._binder = Binder(signature_without_job(function, self.name))
-        self._strict = options.get("strict", app._strict)
-        self._codec = Codec(function, self.name, strict=self._strict)
+        self._codec = Codec(function)
         # A publish on import can find an annotation unresolved, and the worker's codec must not keep that.
-        self._checking_codec = Codec(function, self.name, strict=self._strict)
-        self._return_codec = ReturnCodec(function, self.name, strict=self._strict)
+        self._checking_codec = Codec(function)
+        self._return_codec = ReturnCodec(function)
         self._batch: batch.Batch | None = None
         queues = options.get("batch_queues", ())
         self._batch_queues = {queues} if isinstance(queues, str) else set(queues)
@@ -163,12 +163,9 @@ class Task(Generic[P]):
         """The same task with other options, as in `remind.using(delay=60).send(user=7)`.
 
         `NewItem` explains the options, and `Client.push` explains `request_id`. Here `key` and `group` are plain text.
+        The send raises `ValueError` if one is written as a template.
         """
         check_names(options, ItemOptions)
-        for option in ("key", "group"):
-            if templates.looks_like_one(text := options.get(option), self._signature.parameters):
-                message = f"jobs of %s share the {option} %r, because using() fills in no template: write an f-string"
-                self._warn(message, self.name, text)
         other = copy.copy(self)
         replaced = ("delay", "due_time") if "delay" in options or "due_time" in options else ()
         other._options = {key: value for key, value in self._options.items() if key not in replaced} | options
@@ -283,6 +280,7 @@ class Task(Generic[P]):
 
         Raises:
             TypeError: The arguments do not fit the function, or are neither JSON nor what its annotations say.
+            ValueError: An option would lose the job, such as a delay beyond its `max_age` or its queue's.
             ftqueue.Error: The call failed.
         """
         return self._push([self.item(*args, **kwargs)])[0]
@@ -294,8 +292,8 @@ class Task(Generic[P]):
     def send_many(self, arguments: Iterable[Mapping[str, Any]]) -> list[int | None]:
         """Sends an item for each mapping of keyword arguments, 100 in a request. Far quicker than a loop of `send`.
 
-        A request is stored whole or not at all. In an app with `defaults`, one that even the empty queue could not take
-        goes in smaller parts, each of which waits for room up to the client's timeout. After an error, its `ids` has
+        A request is stored whole or not at all. One that even the empty queue could not take goes
+        in smaller parts, each of which waits for room up to the client's timeout. After an error, its `ids` has
         those of the jobs that were sent.
         """
         return self._push([self._item((), each) for each in arguments])
@@ -320,7 +318,7 @@ class Task(Generic[P]):
             name: The schedule's name in the queue; by default the task's.
 
         Raises:
-            ValueError: The cron is malformed, the name is taken, or the app has `defaults` and no name.
+            ValueError: The cron is malformed, the name is taken, or the app has no name.
         """
         self._app._declared.add_schedule(
             self.queue, name or self.name, cron, time_zone, self._item((), arguments or {})
@@ -341,24 +339,20 @@ class Task(Generic[P]):
     @property
     def _scope(self) -> str:
         """That of the keys of its sends."""
-        own = limits.shortened(self.name) if self._app._declared.has_new_defaults else ""
-        return str(self._options.get("key_scope", own))
-
-    @property
-    def _scope_to_find(self) -> str:
-        """Also without `defaults`, because a newer process can have sent the job."""
-        return str(self._options.get("key_scope", limits.shortened(self.name)))
+        return str(self._options.get("key_scope") or limits.shortened(self.name))
 
     @property
     def _subscriber(self) -> Subscriber | None:
         """None if one scope covers all its jobs."""
-        if not self.topics or not (own := self._scope_to_find):
+        if not self.topics:
             return None
-        return Subscriber(self._app.client._session, self.queue, self.name, own, self.topics, bool(self.keep_result))
+        return Subscriber(
+            self._app.client._session, self.queue, self.name, self._scope, self.topics, bool(self.keep_result)
+        )
 
     @property
     def _scope_to_read(self) -> Scope:
-        return subscriber.to_read if (subscriber := self._subscriber) else self._scope_to_find
+        return subscriber.to_read if (subscriber := self._subscriber) else self._scope
 
     def _warn(self, message: str, *values: object) -> None:
         if message not in self._warnings:
@@ -366,10 +360,7 @@ class Task(Generic[P]):
             log.warning(message, *values)
 
     def _stored(self, key: str | None) -> str | None:
-        """A plain text would find the job of another task, if this one's keys are `Scoped`."""
-        if key and isinstance(self._templates.get("key"), Scoped) and not key.startswith(f"{self.name}:"):
-            key = Scoped(key)
-        return key and limits.shortened(key_within(self.name, key))
+        return key and limits.shortened(key)
 
     def _status(self, id: int | None, key: str | None) -> Steps[JobStatus]:
         return status(
@@ -381,7 +372,7 @@ class Task(Generic[P]):
     ) -> Steps[list[str]]:
         if id is None and key and (subscriber := self._subscriber):
             return (yield from look(subscriber, key))
-        return [self._scope_to_find]
+        return [self._scope]
 
     def _retry(self, id: int | None, key: str | None, from_start: bool) -> Steps[int]:
         session, key = self._app.client._session, self._stored(key)
@@ -410,7 +401,7 @@ class Task(Generic[P]):
             cancelled += yield from self._cancel_in(scope, id, key, with_children)
         if cancelled and not key:
             return cancelled
-        session, scope, subscriber = self._app.client._session, self._scope_to_find if key else "", self._subscriber
+        session, scope, subscriber = self._app.client._session, self._scope if key else "", self._subscriber
         sees = subscriber.sees if subscriber and key else lambda job: not scope or job.key_scope in ("", scope)
         return cancelled + (yield from letters.cancel(session, self.queue, id, key, scope, sees))
 
@@ -430,15 +421,20 @@ class Task(Generic[P]):
         if not has_hooks(self._app._hooks):
             return self._store(items)
         with self._sending(items) as (send, whole):
-            send.ids = ids = self._store(whole)
+            send.ids = ids = run(self._store_once(send, whole)) if self._request_id else self._store(whole)
         return ids
 
     async def _push_async(self, items: list[NewItem]) -> list[int | None]:
         if not has_hooks(self._app._hooks):
             return await self._store_async(items)
         with self._sending(items) as (send, whole):
-            send.ids = ids = await self._store_async(whole)
+            storing = run_async(self._store_once(send, whole)) if self._request_id else self._store_async(whole)
+            send.ids = ids = await storing
         return ids
+
+    def _store_once(self, send: Send, whole: list[NewItem]) -> Steps[list[int | None]]:
+        store = partial(push, self._app.client._session, self.queue, request_id=self._request_id)
+        return self._checked(whole, (yield from store_once(send, whole, store)))
 
     def _store(self, items: list[NewItem]) -> list[int | None]:
         try:
@@ -467,11 +463,10 @@ class Task(Generic[P]):
         """The rest of the send, if it must go on in parts. The repeat of a request_id could not have the same ones."""
         if not parts.never_fits(error, items[len(error.ids) :]):
             return None
-        if self._app._declared.has_new_defaults and self._request_id is None:
+        if self._request_id is None:
             client = self._app.client
             return parts.push(client._session, self.queue, items, error.ids, client._wait_for_room)
-        other = "" if self._request_id else ', or give the app defaults="0.6"'
-        error.message += f". The queue can never take a whole request: send fewer jobs at a time{other}"
+        error.message += ". The queue can never take a whole request: send fewer jobs at a time"
         return None
 
     def _follow_up(self, item: NewItem) -> NewItem:
@@ -482,7 +477,8 @@ class Task(Generic[P]):
     def _sending(self, items: list[NewItem], *, follow_up: bool = False) -> Iterator[tuple[Send, list[NewItem]]]:
         endpoints = self._app.client._endpoints
         send = Send(task=self.name, queue=self.queue, items=items, follow_up=follow_up, endpoints=endpoints)
-        with around_send(self._app._hooks, send, self._request_id) as whole:
+        send._request_id = None if follow_up else self._request_id
+        with around_send(self._app._hooks, send) as whole:
             yield send, whole
 
     def _returned(self, job: Job, value: object) -> None:
@@ -491,8 +487,7 @@ class Task(Generic[P]):
 
     def _read_event(self, codec: Codec, plain: dict[str, Any], headers: Mapping[str, str]) -> dict[str, Any]:
         """An event can get a new field without a change to its handlers, which can be another team's."""
-        read = codec.decode_known if self._app._declared.has_new_defaults else codec.decode
-        return read(self._taken(plain), headers)
+        return codec.decode_known(self._taken(plain), headers)
 
     def _taken(self, arguments: dict[str, Any]) -> dict[str, Any]:
         """The arguments that the function takes."""
@@ -507,68 +502,67 @@ class Task(Generic[P]):
     def _named(self, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> dict[str, Any]:
         return dict(zip(self._signature.parameters, args, strict=False)) | dict(kwargs)
 
-    def _item(self, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> NewItem:
+    def _item(self, args: tuple[Any, ...], kwargs: Mapping[str, Any], *, checked: bool = True) -> NewItem:
+        """Without `checked`, it refuses only what cannot be stored. See `_flows.unchecked`."""
         try:
             arguments = self._binder.by_name(args, kwargs)
-            body, typed = self._codec.encode(arguments)
+            body, typed = self._codec.encode(arguments, checked=checked)
         except (TypeError, ValueError) as error:
             raise TypeError(f"cannot send {self.name}: {error}") from None
         check_types(self._options)
-        options = (self._filled_templates(arguments) if self._templates else {}) | self._options
+        options = (self._filled_templates(arguments, checked) if self._templates else {}) | self._options
         if key := options.get("key"):
-            options["key"] = limits.shortened(key_within(self.name, key))
-            if not isinstance(key, Scoped):
-                options["key_scope"] = self._scope
+            options["key"], options["key_scope"] = limits.shortened(key), self._scope
         if group := options.get("group"):
             options["group"] = limits.shortened(group)
         # The cluster refuses a repeat that differs from the first request, and a deploy can change a default.
-        notes_defaults = self._request_id is None and self._app._declared.has_new_defaults
+        notes_defaults = self._request_id is None
         if self._batch:
             body, typed = batch.write(self._batch, body, notes_defaults=notes_defaults), typed | {BATCH: "1"}
         given = passed_on(options["headers"]) if "headers" in options else {}
         options["headers"] = {**given, **typed, HEADER: self.name}
         item = NewItem(body, **options)
-        if item.delay or item.due_time:
-            self._check_delay(item)
+        if checked and self._options:
+            self._check_options(item, arguments)
         return note_defaults(item, arguments) if typed and notes_defaults else item
 
-    def _filled_templates(self, arguments: dict[str, Any]) -> dict[str, Any]:
+    def _filled_templates(self, arguments: dict[str, Any], checked: bool) -> dict[str, Any]:
         values = self._binder.defaults | arguments
         filled = {option: text.format_map(values) for option, text in self._templates.items()}
         for option, text in self._templates.items():
-            for flaw in () if option in self._options else templates.flaws(text, values):
+            for flaw in templates.flaws(text, values) if checked and option not in self._options else ():
                 self._tell_flaw(option, *flaw)
-        if isinstance(self._templates.get("key"), Scoped):
-            filled["key"] = Scoped(filled["key"])
         return filled
 
     def _tell_flaw(self, option: str, field: str, value: object, why: str) -> None:
         cure = f"Use an id, as in {{order.id}}, or using({option}=...). If this text is meant, write {{{field}!s}}"
         is_whole_key = option == "key" and self._templates[option] == f"{{{field}}}"
         can_be_meant = value is None and (not is_whole_key or self._binder.defaults.get(field, ...) is None)
-        if self._app._declared.has_new_defaults and not can_be_meant:
+        if not can_be_meant:
             raise TypeError(f"cannot send {self.name}: its {option} has {{{field}}}, which {why}. {cure}")
         self._warn(
             f"the {option} of the task %s has {{{field.replace('%', '%%')}}}, which %s. %s", self.name, why, cure
         )
 
-    def _check_delay(self, item: NewItem) -> None:
-        of_queue = self._app._declared.settings.get(self.queue, {}).get("max_age")
-        if any(age and convert.seconds(age) <= limits.ahead(item) for age in (of_queue, item.max_age)):
-            message = "a job of %s is removed before it is due: shorten its delay, or raise max_age in queue %r"
-            self._warn(message, self.name, self.queue)
+    def _check_options(self, item: NewItem, arguments: Mapping[str, Any]) -> None:
+        try:
+            check_plain(self._options, self._binder.defaults.keys() | arguments.keys())
+            check_due(item, self._app._declared.settings.get(self.queue, {}).get("max_age"))
+        except Mistake as error:
+            raise Mistake(f"cannot send {self.name}: {error}") from None
 
     def _check_defaults(self) -> None:
-        """Only warns, because `using` can replace each of them."""
         # The key may be a template, or come with `using`.
         options: dict[str, Any] = {**self._options, "key": "any"}
+        check_types(options)
+        options["headers"] = {**options.get("headers", {}), HEADER: self.name}
         try:
-            check_types(options)
-            options["headers"] = {**options.get("headers", {}), HEADER: self.name}
             limits.check_name("queue", self.queue)
-            limits.check_item(NewItem(b"", **options))
-        except (TypeError, ValueError) as error:
-            log.warning("the task %s cannot be sent with its own options: %s", self.name, error)
+            limits.check_item(item := NewItem(b"", **options))
+            check_plain(options, ())
+            check_due(item)
+        except ValueError as error:
+            raise ValueError(f"the task {self.name} cannot be sent with its own options: {error}") from None
 
     def _check_templates(self) -> None:
         parameters = self._signature.parameters

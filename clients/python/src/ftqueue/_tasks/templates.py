@@ -1,25 +1,18 @@
 """Finds the values that make no sound key or group: equal ones can have different texts, or unequal ones the same.
 
-No text is corrected, because the keys that a cluster keeps must still match after an upgrade.
+No text is corrected, because the keys that a cluster keeps must still match.
 """
 
 import dataclasses
 import functools
-import re
 import string
-from collections.abc import Container, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from datetime import datetime, timedelta
 from typing import Any
 
 from .._json.hints import ATOMS, is_model, is_object
 
 _FORMATTER = string.Formatter()
-_FIELD = re.compile(r"\{(\w+)[}.\[:!]")
-
-
-def looks_like_one(text: object, parameters: Container[str]) -> bool:
-    """Whether plain text has a field for a parameter. It is never filled in, because it can come from a user."""
-    return isinstance(text, str) and "{" in text and any(name in parameters for name in _FIELD.findall(text))
 
 
 def flaws(template: str, values: Mapping[str, Any]) -> Iterator[tuple[str, Any, str]]:

@@ -9,7 +9,7 @@ import math
 import time
 import traceback
 
-from .._plain import flows, pb
+from .._plain import pb
 from .._plain.session import Session
 from .._plain.steps import run_async
 from ..errors import Denied, Error
@@ -133,7 +133,7 @@ class Tracebacks:
         try:
             is_stored = bool((await run_async(self._session.call("AddTracebacks", request))).sequence)
         except Error as error:
-            if isinstance(error, Denied) or flows.lacks_upgrade(error):
+            if isinstance(error, Denied):
                 self._refused[queue] = time.monotonic() + _AFTER_REFUSAL
         for digest, entry in taken.items():
             if entry.text or not is_stored:

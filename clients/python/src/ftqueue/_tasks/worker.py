@@ -136,7 +136,6 @@ class Worker:
         if not self._tasks or not self._queues:
             raise ValueError(_NEEDS)
         if chosen is None:
-            declared.warn_of_reruns({task.queue for task in self._tasks.values()})
             declared.warn_of_no_ops()
         self._declared = declared if self._options.get("declare", True) else None
         # Only a name tells an earlier release from another app, whose schedules must stay.
@@ -252,16 +251,14 @@ class Worker:
         missing.tell()
         self._rounds = asyncio.create_task(self._keep_declaring())
         code = self._settler.declared
-        handlers, attempts = rules_of(session, code, self._tasks, self._queues, may_set=bool(self._declared))
+        handlers, attempts = rules_of(session, self._tasks, self._queues, may_set=bool(self._declared))
         await self._settler.persist(lambda: run_async(handlers.begin()))
         await self._settler.persist(lambda: run_async(attempts.begin()))
         self._rules = [asyncio.create_task(rule.keep()) for rule in (handlers, attempts)]
         if self._declared and not (release and release.has_failed):
             await run_async(Renames(session, code, self._tasks, self._queues).note())
             await run_async(neighbours.tell(session, code, self._queues))
-        await self._settler.persist(lambda: run_async(start.check_attempts(session, code, own)))
-        if code.has_new_defaults and not self._settler.has_started:
-            await run_async(start.check_release(session, self._queues[0]))
+        await self._settler.persist(lambda: run_async(start.check_attempts(session, own)))
         log.info("worker %s runs up to %d jobs of %s", self._name, self._host.capacity(), ", ".join(self._queues))
 
     async def _keep_declaring(self) -> None:

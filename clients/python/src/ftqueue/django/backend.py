@@ -15,7 +15,7 @@ from django.utils import timezone
 
 from .. import App, TaskOptions
 from .. import Task as NativeTask
-from .._tasks.signature import is_generator, warn_of_wrapped_generator
+from .._tasks.signature import is_generator
 from . import _using
 from ._attempt import function_for, new_result
 from ._commit import after_commit, check_before_commit, warn_if_manual
@@ -107,8 +107,7 @@ class Backend(BaseTaskBackend):
 
     def _options_of(self, task: Task) -> TaskOptions:
         options = cast(TaskOptions, {name: value for name, value in self.options.items() if name in _TASK_OPTIONS})
-        # Django has its own rules for arguments.
-        return TaskOptions(name=task.module_path, queue=task.queue_name, strict=False) | options
+        return TaskOptions(name=task.module_path, queue=task.queue_name) | options
 
 
 def add_tasks(app: App) -> None:
@@ -128,5 +127,4 @@ def add_tasks(app: App) -> None:
         options = backend._options_of(task)
         if backend.queues and task.queue_name not in backend.queues:
             options["queue"] = min(backend.queues)
-        warn_of_wrapped_generator(task.func, task.module_path)
         app.task(function_for(task, backend), keep_result=backend.options.get("keep_result"), **options)

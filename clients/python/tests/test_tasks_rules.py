@@ -1,36 +1,24 @@
-"""`App(defaults="0.6")`, and turning it on or off in a live application."""
+"""What holds for each task: its own keys and attempts, stubs, dead letters, large sends and skipped children."""
 
 import asyncio
-import enum
-import json
 import operator
 import subprocess
 import sys
-from datetime import date, timedelta
-from uuid import UUID
+from datetime import timedelta
 
 import pytest
 import sqlalchemy as sa
-from support import ROOT, TIMEOUT, Refusal, counts, python
+from support import TIMEOUT, Refusal, counts
 from test_deploys import working
 from test_flows_faults import proxy
 
 import ftqueue
-from ftqueue import Scoped
-from ftqueue._plain import pb
 from ftqueue.sqlalchemy import Outbox
 
-NEW = {"name": "shop", "defaults": "0.6"}
-both_directions = pytest.mark.parametrize(("first", "second"), [({}, NEW), (NEW, {})], ids=["on", "off"])
 
-
-class Size(enum.StrEnum):
-    BIG = "big"
-
-
-def shop(**options):
+def shop():
     """Two tasks with the same keys."""
-    app = ftqueue.App(**options)
+    app = ftqueue.App(name="shop")
     mail = app.task(lambda job, user: "mailed", name="mail", key="{user}", keep_result=600)
     bill = app.task(lambda job, user: "billed", name="bill", key="{user}", keep_result=600)
     return app, mail, bill
@@ -40,14 +28,8 @@ def scopes(app):
     return [(item.key, item.key_scope) for item in app.client.list_items("default")]
 
 
-@pytest.mark.parametrize("defaults", ["0.5", "0.7", 0.6, True, ""])
-def test_an_unknown_value_is_refused(defaults):
-    with pytest.raises(ValueError, match='must be "0.6"'):
-        ftqueue.App(defaults=defaults)
-
-
 def test_each_task_has_its_own_keys(fake_or_shared, caplog):
-    app, mail, bill = shop(**NEW)
+    app, mail, bill = shop()
     app.queue("default", keep_keys=600)
     app.declare()
     assert [bool(task.send(7)) for task in (mail, bill, mail, bill)] == [True, True, False, False]
@@ -61,17 +43,26 @@ def test_each_task_has_its_own_keys(fake_or_shared, caplog):
     assert not caplog.messages
 
 
-def test_a_key_that_is_scoped_by_hand_stays_and_tasks_can_share_a_scope(fake_or_shared):
-    app, mail, bill = shop(**NEW)
-    mail.using(key=Scoped("1")).send(1)
+def test_tasks_can_share_a_scope(fake_or_shared):
+    app, mail, bill = shop()
     assert [bool(task.using(key_scope="both").send(2)) for task in (mail, bill)] == [True, False]
-    mail.using(key_scope="").send(3)
-    assert scopes(app) == [("mail:1", ""), ("2", "both"), ("3", "")]
+    assert scopes(app) == [("2", "both")]
     assert bill.using(key_scope="both").cancel(key="2") == 1
 
 
+def test_a_job_without_a_scope_gets_that_of_its_topic_or_task(fake_or_shared):
+    app, mail, _ = shop()
+    app.client.subscribe("default", "paid")
+    for task in ("mail", "bill"):
+        app.client.send("default", "{}", key="7", headers={"task": task})
+    app.client.publish("paid", "{}", key="7", headers={"task": "mail"})
+    app.client.send("default", "{}", key="8")
+    assert scopes(app) == [("7", "mail"), ("7", "bill"), ("7", "paid"), ("8", "")]
+    assert [mail.send(7), mail.send(8)] == [None, None]
+
+
 def test_each_topic_has_its_own_keys_and_its_handler_finds_them(fake_or_shared):
-    app = ftqueue.App(**NEW)
+    app = ftqueue.App(name="shop")
     audit = app.task(lambda job: job.item.key_scope, name="audit", topics="order.*", keep_result=600)
     app.task(lambda job: job.publish("order.c", key="7"), name="later", priority=1).send()
     app.declare()
@@ -82,7 +73,7 @@ def test_each_topic_has_its_own_keys_and_its_handler_finds_them(fake_or_shared):
 
 def subscriber(topics):
     """It shares its queue with a subscriber of another topic, and with a task whose name fits its pattern."""
-    app = ftqueue.App(**NEW)
+    app = ftqueue.App(name="shop")
 
     @app.task(topics=topics, keep_result=600)
     def index(job, fails=False):
@@ -177,7 +168,7 @@ def test_a_subscriber_changes_jobs_without_the_permission_read(shared, topics):
 
 
 def test_follow_ups_children_batches_and_schedules_have_their_scopes(fake_or_shared):
-    app, mail, bill = shop(**NEW)
+    app, mail, bill = shop()
     end = app.task(lambda job, results: list(results), name="end", keep_result=600)
 
     @app.task(keep_result=600)
@@ -198,7 +189,7 @@ def test_follow_ups_children_batches_and_schedules_have_their_scopes(fake_or_sha
 
 
 def test_a_signal_and_a_dead_letter_are_found_within_their_task(fake_or_shared):
-    app = ftqueue.App(**NEW)
+    app = ftqueue.App(name="shop")
     app.queue("default", dead_queue="failed")
 
     def order(job):
@@ -214,7 +205,7 @@ def test_a_signal_and_a_dead_letter_are_found_within_their_task(fake_or_shared):
 
 
 def test_a_scope_survives_the_outbox(shared):
-    app, mail, bill = shop(**NEW)
+    app, mail, bill = shop()
     outbox, engine = Outbox(app, sa.MetaData()), sa.create_engine("sqlite://")
     with engine.connect() as db:
         outbox.table.create(db)
@@ -227,126 +218,15 @@ def test_a_scope_survives_the_outbox(shared):
     assert scopes(app) == [("7", "mail"), ("7", "bill"), ("8", "paid")]
 
 
-@both_directions
-def test_jobs_kept_keys_and_results_from_before_still_count(fake_or_shared, first, second):
-    (before, old, _), (after, new, _) = shop(**first), shop(**second)
-    before.queue("default", keep_keys=600)
-    done = old.send(1)
-    fake_or_shared.run(before)
-    waiting, cancelled = old.send(2), old.send(3)
-
-    assert [new.send(user) for user in (1, 2, 3)] == [None] * 3
-    assert new.result(done) == new.result(key="1") == "mailed"
-    assert new.cancel(key="3") == 1 and new.status(cancelled).state == "dead"
-    newer = new.send(4)
-    assert old.send(4) is None
-    # Each kind of worker runs a job of the other kind of sender.
-    fake_or_shared.run(after, queues=["default"])
-    new.send(5)
-    fake_or_shared.run(before)
-    assert [task.result(key=key) for task in (old, new) for key in "245"] == ["mailed"] * 6
-    assert old.result(newer) == new.result(waiting) == "mailed"
-
-
-def test_a_process_without_the_switch_tells_the_jobs_of_a_newer_one_apart(fake_or_shared):
-    (before, *old), (_, *new) = shop(), shop(**NEW)
-    for task in new * 2:
-        task.send(1), task.send(2)
-    assert old[0].cancel(key="2") == 1
-    fake_or_shared.run(before)
-    assert [task.result(key="1") for task in old + new] == ["mailed", "billed"] * 2
-
-
-def flows(**options):
-    app = ftqueue.App(**options)
-
-    @app.task(key="{n}")
-    def part(job, n: int, size: Size, box: tuple[int, int]) -> tuple[int, Size]:
-        return n, size
-
-    def measure() -> tuple[int, int]:
-        app.steps += 1
-        return 1, 2
-
-    @app.task(key="{n}", keep_result=600)
-    def order(job, n: int, size: Size) -> list[str]:
-        box = job.step("measure", measure)
-        job.spawn("parts", [part.child(each, size, box) for each in (n, n + 1)])
-        parts = job.join()
-        return [f"{number} {size}" for number, size in parts] + [job.wait_for("go")]
-
-    app.steps = 0
-    return app, order
-
-
-@both_directions
-def test_a_flow_that_waits_goes_on_in_the_other_kind_of_process(fake_or_shared, first, second):
-    (before, old), (after, new) = flows(**first), flows(**second)
-    old.send(10, Size.BIG)
-    fake_or_shared.run(before)
-    assert new.send(10, Size.BIG) is None
-    assert new.signal("10", "go", "went")
-    fake_or_shared.run(after)
-    assert old.result(key="10") == new.result(key="10") == ["10 big", "11 big", "went"]
-    assert (before.steps, after.steps) == (1, 0)
-
-
-def test_a_process_of_0_5_0_works_beside_one_with_the_switch(shared, tmp_path):
-    archive = subprocess.run(
-        ["git", "archive", "08f6389:clients/python/src"], cwd=ROOT, capture_output=True, check=False
-    )
-    if archive.returncode:
-        pytest.skip("the checkout lacks the commit of 0.5.0")
-    subprocess.run(["tar", "-x"], cwd=tmp_path, input=archive.stdout, check=True)
-    program = """
-        import ftqueue, sys
-        assert not hasattr(ftqueue, "Overrides")
-        app = ftqueue.App(sys.argv[1])
-        mail = app.task(lambda job, user: "old", name="mail", key="{user}", keep_result=600)
-        print(mail.result(key="1"), mail.send(2), bool(mail.send(3)))
-        app.run(until_empty=True)
-        mail.send(4)
-        """
-    app, mail, _ = shop(**NEW)
-    mail.send(1)
-    shared.run(app)
-    mail.send(2)
-    assert python(program, shared.endpoints[0], cwd=tmp_path) == "mailed None True\n"
-    assert mail.send(4) is None
-    shared.run(app)
-    assert [mail.result(key=key) for key in "234"] == ["old", "old", "mailed"]
-
-
-def test_arguments_follow_their_annotations_also_in_jobs_from_before(ftqueue_fake):
-    def take(job, id: UUID, size: Size, day: date | None = None):
-        got.append((type(id), type(size)))
-
-    got, before, after = [], ftqueue.App(), ftqueue.App(**NEW)
-    old, new = before.task(take), after.task(take)
-    old.send(str(UUID(int=1)), Size.BIG)
-    old.send(UUID(int=1), Size.BIG, "tomorrow")
-    with pytest.raises(TypeError, match="'day'"):
-        new.send(UUID(int=1), Size.BIG, "tomorrow")
-    ftqueue_fake.run(after, raise_errors=False)
-    unfit = ftqueue_fake.sent()[1]
-    assert got == [(UUID, Size)]
-    assert (unfit.state, unfit.attempts) == ("delayed", 0) and "give the task strict=False" in unfit.last_error
-    assert unfit.last_error.startswith("waits for a worker with other code: ValueError: argument")
-    lenient = ftqueue.App(**NEW, strict=False)
-    lenient.task(take)
-    ftqueue_fake.run(lenient, skip_delays=True)
-    assert got[1:] == [(UUID, str)]
-
-
 def test_none_as_a_failure_handler_or_a_cron_means_that_the_task_has_none():
-    app = ftqueue.App(**NEW)
+    app = ftqueue.App(name="shop")
     app.task(lambda job: None, name="mail", on_failure=None, cron=None)
     assert list(app.tasks) == ["mail"] and not app._declared.queue_names()
 
 
-@pytest.mark.parametrize(("options", "work", "left"), [(NEW, None, 1), (NEW, True, 0), ({}, None, 0)])
-def test_a_worker_acks_no_job_of_another_language(shared, options, work, left):
-    app = ftqueue.App(**options)
+@pytest.mark.parametrize(("work", "left"), [(None, 1), (True, 0)])
+def test_a_worker_acks_no_job_of_another_language(shared, work, left):
+    app = ftqueue.App(name="shop")
     client = app.client
     app.queue("pdf", work=work)
 
@@ -364,7 +244,7 @@ def test_a_worker_acks_no_job_of_another_language(shared, options, work, left):
 
 
 def test_a_worker_gives_back_the_jobs_of_another_language_in_its_own_queue(shared):
-    app = ftqueue.App(**NEW)
+    app = ftqueue.App(name="shop")
 
     @app.task
     def render(job): ...
@@ -399,7 +279,7 @@ def ping(job) -> None:
 
 @pytest.mark.parametrize("function", [only_a_docstring, raises_with_a_message, passes_for_a_result])
 def test_other_bodies_that_stand_for_another_language(shared, function):
-    app = ftqueue.App(**NEW)
+    app = ftqueue.App(name="shop")
     app.task(lambda job: None, name="own")
     app.task(function, queue="pdf").send()
     app.run(until_empty=True)
@@ -410,7 +290,7 @@ def test_other_bodies_that_stand_for_another_language(shared, function):
     ("others_in", "work", "warnings"), [("other", None, 1), ("other", True, 0), ("default", None, 0), ("", None, 0)]
 )
 def test_a_task_that_only_passes_runs_and_warns_in_a_queue_of_its_own(shared, caplog, others_in, work, warnings):
-    app = ftqueue.App(**NEW)
+    app = ftqueue.App(name="shop")
     app.queue("default", work=work)
     if others_in:
         app.task(lambda job: None, name="own", queue=others_in)
@@ -422,7 +302,7 @@ def test_a_task_that_only_passes_runs_and_warns_in_a_queue_of_its_own(shared, ca
 
 @pytest.mark.parametrize("work", [None, False])
 def test_a_failure_handler_that_no_worker_would_run_is_refused(shared, work):
-    app = ftqueue.App(**NEW)
+    app = ftqueue.App(name="shop")
     app.queue("pdf", work=work)
     app.task(lambda job: None, name="own")
 
@@ -437,7 +317,7 @@ def test_a_failure_handler_that_no_worker_would_run_is_refused(shared, work):
 
 @pytest.mark.parametrize(("settings", "attempts"), [(None, 1), ({}, 1), ({"work": True}, 2)])
 def test_dead_letters_are_not_worked_on(fake_or_shared, caplog, settings, attempts):
-    app, runs = ftqueue.App(**NEW), []
+    app, runs = ftqueue.App(name="shop"), []
     app.queue("default", dead_queue="failed")
     if settings is not None:
         app.queue("failed", **settings)
@@ -453,9 +333,9 @@ def test_dead_letters_are_not_worked_on(fake_or_shared, caplog, settings, attemp
     assert (counts(app.client, "default"), sum(counts(app.client, "failed"))) == ((0, 0, 0, 0), 1)
 
 
-@pytest.mark.parametrize(("options", "limit", "attempts"), [(NEW, None, 25), (NEW, 20, 20), ({}, None, 20)])
-def test_a_task_gets_its_own_attempts_unless_somebody_has_set_a_limit(fake_or_shared, caplog, options, limit, attempts):
-    app = ftqueue.App(**options)
+@pytest.mark.parametrize(("limit", "attempts"), [(None, 25), (20, 20)])
+def test_a_task_gets_its_own_attempts_unless_somebody_has_set_a_limit(fake_or_shared, caplog, limit, attempts):
+    app = ftqueue.App(name="shop")
     app.client.set_queue("default", max_attempts=limit)
     app.task(lambda job: 1 / 0, name="stubborn", max_attempts=25).send()
     app.task(lambda job: 1 / 0, name="usual").send()
@@ -463,11 +343,10 @@ def test_a_task_gets_its_own_attempts_unless_somebody_has_set_a_limit(fake_or_sh
     assert [(it.state, it.attempts) for it in app.client.list_items("default")] == [("dead", attempts), ("dead", 20)]
     if hasattr(fake_or_shared, "endpoints"):
         assert ("only 20 attempts: raise max_attempts of queue 'default'" in caplog.text) == (attempts == 20)
-        assert ('or give the app defaults="0.6"' in caplog.text) == (not options)
 
 
 def test_a_release_that_drops_the_limit_of_its_queue_gives_the_task_its_attempts(shared, caplog):
-    before, after = ftqueue.App(name="shop"), ftqueue.App(**NEW)
+    before, after = ftqueue.App(name="shop"), ftqueue.App(name="shop")
     before.queue("default", max_attempts=30)
     for app in (before, after):
         app.task(lambda job: None, name="stubborn", max_attempts=25)
@@ -477,28 +356,16 @@ def test_a_release_that_drops_the_limit_of_its_queue_gives_the_task_its_attempts
 
 @pytest.mark.parametrize("options", [{"cron": "@daily"}, {"topics": "paid"}])
 def test_schedules_and_subscriptions_need_a_name(options):
-    app = ftqueue.App(defaults="0.6")
+    app = ftqueue.App()
     with pytest.raises(ValueError, match=r"outlive its code: give the app a name, as in App\(name="):
         app.task(lambda job: None, **options)
     assert not app.tasks and not app._all_queues()
 
 
-@pytest.mark.parametrize("is_old", [True, False])
-def test_a_worker_says_once_if_the_cluster_still_shares_keys(shared, caplog, is_old):
-    app, mail, _ = shop(defaults="0.6")
-    id = mail.send(1)
-    app.declare()
-    calls = {"AddTracebacks": lambda _, send: pb.AddTracebacksResponse()} if is_old else {}
-    with proxy(shared, **calls):
-        app.run(until_empty=True)
-    assert mail.result(id) == "mailed"
-    assert caplog.text.count("still share its keys: upgrade all replicas to 0.6.0") == is_old
-
-
-def test_a_supervisor_follows_the_switch(shared, tmp_path):
+def test_a_supervisor_follows_the_same_rules(shared, tmp_path):
     (tmp_path / "shop.py").write_text(
         """import ftqueue
-app = ftqueue.App(defaults="0.6")
+app = ftqueue.App()
 app.queue("default", dead_queue="failed")
 app.queue("failed")
 @app.task(key="7", max_attempts=25)
@@ -517,7 +384,7 @@ def first(job): job.then(last)
 
 @pytest.mark.parametrize("limit", [{"max_items": 7}, {"max_bytes": 200}])
 def test_send_many_gets_into_a_small_queue(shared, limit):
-    app, got = ftqueue.App(**NEW), []
+    app, got = ftqueue.App(name="shop"), []
     app.queue("default", **limit)
     note = app.task(lambda job, n: got.append(n), name="note", group="in order")
     app.declare()
@@ -529,7 +396,7 @@ def test_send_many_gets_into_a_small_queue(shared, limit):
 
 
 def test_send_many_says_how_far_it_got_and_splits_no_request_that_can_fit(ftqueue_fake):
-    app = ftqueue.App(**NEW)
+    app = ftqueue.App(name="shop")
     app.client.set_queue("default", max_items=7)
     note = app.task(lambda job: None, name="note")
     note.send()
@@ -540,26 +407,25 @@ def test_send_many_says_how_far_it_got_and_splits_no_request_that_can_fit(ftqueu
     assert (whole.value.ids, parts.value.ids) == ([], [2, 3, 4, 5, 6, 7])
 
 
-@pytest.mark.parametrize(("options", "fires"), [(NEW, True), ({}, False)])
-def test_a_fake_fires_schedules_when_its_clock_advances(ftqueue_fake, options, fires):
-    app, times = ftqueue.App(**options), []
+def test_a_fake_fires_schedules_when_its_clock_advances(ftqueue_fake):
+    app, times = ftqueue.App(name="shop"), []
     hourly = app.task(
         lambda job: times.append(job.item.due_time), name="hourly", cron="30 * * * *", time_zone="Asia/Tokyo"
     )
     often = app.task(lambda job: None, name="often", cron="@every 10s")
     keyed = app.task(lambda job: None, name="keyed", cron="* * * * *", key="one")
     ftqueue_fake.advance(60)
-    assert len(ftqueue_fake.sent(often)) == 6 * fires
+    assert len(ftqueue_fake.sent(often)) == 6
     ftqueue_fake.advance(timedelta(hours=3) - timedelta(seconds=60))
     ftqueue_fake.run(app)
-    assert [len(ftqueue_fake.sent(task)) for task in (hourly, often, keyed)] == ([3, 106, 1] if fires else [0, 0, 0])
-    assert [time - times[0] for time in times] == [timedelta(hours=n) for n in range(3 * fires)]
+    assert [len(ftqueue_fake.sent(task)) for task in (hourly, often, keyed)] == [3, 106, 1]
+    assert [time - times[0] for time in times] == [timedelta(hours=n) for n in range(3)]
     assert all(time.minute == 30 for time in times)
 
 
 @pytest.mark.parametrize("setting", ["keep_keys", "key_window"])
 def test_a_kept_key_skips_no_firing_of_a_fake_once_its_job_has_ended(ftqueue_fake, setting):
-    app, runs = ftqueue.App(**NEW), []
+    app, runs = ftqueue.App(name="shop"), []
     app.queue("default", **{setting: 86_400})
     app.task(lambda job: runs.append(1), name="keyed", cron="* * * * *", key="one")
     for _ in range(3):
@@ -569,47 +435,32 @@ def test_a_kept_key_skips_no_firing_of_a_fake_once_its_job_has_ended(ftqueue_fak
 
 
 def test_a_handler_of_events_is_told_how_to_get_its_attempts(shared, caplog):
-    app = ftqueue.App(name="shop", defaults="0.6")
+    app = ftqueue.App(name="shop")
     app.task(lambda job: None, name="audit", topics="order.*", max_attempts=25)
     app.run(until_empty=True)
     assert "task 'audit' gets only 20 attempts: raise max_attempts of queue 'default'" in caplog.text
 
 
-def twins(seen, *, allow_failures, **options):
-    """A flow with two joins. Each has one child that is skipped for its key."""
-    app = ftqueue.App(**options)
+def test_each_join_counts_its_own_skipped_children(fake_or_shared):
+    app, seen = ftqueue.App(), {}
     child = app.task(lambda job: 1, name="child", key="same")
 
     @app.task(keep_result=600)
     def parent(job):
         for name in ("first", "second"):
             job.spawn(name, child, [{}, {}])
-            joined = job.join(allow_failures=allow_failures)
+            joined = job.join()
             seen[name] = (joined, joined.failed, joined.skipped)
-            job.wait_for(name)
-        return job.fold("sum", child, [{}, {}], 0, operator.add, allow_failures=allow_failures)
+        return job.fold("sum", child, [{}, {}], 0, operator.add)
 
-    return app, parent
-
-
-def test_a_skipped_child_fails_its_join_until_the_switch_is_on(fake_or_shared):
-    (old, before), (new, parent) = twins({}, allow_failures=False), twins(seen := {}, allow_failures=False, **NEW)
-    id = before.send()
-    for name in ("first", "second"):
-        before.signal(id, name)
-    fake_or_shared.run(old, raise_errors=False)
-    status = before.status(id)
-    assert status.state == "dead"
-    assert status.error.startswith("1 of its children failed: 0 dead, 0 removed, 1 skipped")
-    assert 'defaults="0.6"' in status.error
-    parent.retry(id)
-    fake_or_shared.run(new)
+    id = parent.send()
+    fake_or_shared.run(app)
     assert (parent.result(id), seen) == (1, {"first": ([1, None], 0, 1), "second": ([1, None], 0, 1)})
 
 
 @pytest.mark.parametrize("call", ["join", "fold", "batch"])
 def test_a_skipped_child_fails_its_flow_if_its_result_is_expected(fake_or_shared, call):
-    app = ftqueue.App(**NEW)
+    app = ftqueue.App(name="shop")
 
     @app.task(key="same")
     def child(job) -> int:
@@ -630,7 +481,7 @@ def test_a_skipped_child_fails_its_flow_if_its_result_is_expected(fake_or_shared
 
 
 def test_a_skipped_child_is_only_logged_if_no_result_is_expected(ftqueue_fake, caplog):
-    app = ftqueue.App(**NEW)
+    app = ftqueue.App(name="shop")
 
     @app.task(key="{n}")
     def count(job, n: int) -> int:
@@ -663,18 +514,3 @@ def test_a_skipped_child_is_only_logged_if_no_result_is_expected(ftqueue_fake, c
     assert parent.result(id) == [[1, None, None, 7, None], [3, None], 0, 11]
     warnings = [text for text in caplog.messages if "may not have ended" in text]
     assert [text.partition(" goes on without ")[2][0] for text in warnings] == ["3", "1", "1", "1"]
-
-
-@both_directions
-def test_a_join_keeps_its_verdict_on_skipped_children_when_the_switch_changes(fake_or_shared, first, second):
-    seen = {}
-    (old, parent), (new, _) = (twins(seen, allow_failures=True, **options) for options in (first, second))
-    id = parent.send()
-    fake_or_shared.run(old)
-    parent.signal(id, "first")
-    seen.clear()
-    fake_or_shared.run(new)
-    assert seen == {"first": ([1, None], 0 if first else 1, 1), "second": ([1, None], 0 if second else 1, 1)}
-    # A worker of 0.5.0 needs a `failed` that covers each gap.
-    log = json.loads(old.client.get_item("default", id=id).saved.checkpoint)["log"]
-    assert [entry["failed"] for entry in log if entry["call"] == "join"] == [1, 1]
