@@ -65,7 +65,8 @@ GOOD_CRONS = ["@daily", "@Weekly ", " 0  0 * * * ", "0 0 30 2 MON", "0 0 29,30 2
 BAD_CRONS = ["", "@often", "every hour", "* * * *", "0 * * * * *", "0 0 30 2 *", "0 0 31 4,6 */2", "0 0 30 2 ?"]
 BAD_CRONS += ["1," * 100 + "1 * * * *", "TZ=Nowhere @daily"]
 GOOD_CRONS += ["@every 8784h", "@EVERY  4000h30m10s", "TZ=Asia/Tokyo @every 300000m"]
-BAD_CRONS += [f"@every {it}" for it in ("", "0s", "10", "1d", "500ms", "1.5s", "1s1m", "-1s", "8785h")]
+GOOD_CRONS += ["@every 300d", "@every 200d12h", "@every 40w", "@every 300days 1min"]
+BAD_CRONS += [f"@every {it}" for it in ("", "0s", "10", "1x", "1M", "500ms", "1.5s", "-1s", "8785h", "367d")]
 for entries, fields in CRON_ENTRIES.items():
     for place, letter in enumerate("mhdMw"):
         crons = ["* " * place + entry + " *" * (4 - place) for entry in entries.split()]
@@ -223,6 +224,17 @@ CASES: dict[str, list[Step]] = {
         *bad_options("key_scope", "x"),
         expect(push({"key": "k", "key_scope": "x" * 101}), invalid("key_scope")),
     ],
+    "NewItem.key_scope: by default it is the topic, or else the task": [
+        push(KEY | TASK, KEY | {"headers": {"task": "u"}}, KEY | TASK, X | TASK, ids=[1, 2, 0, 3]),
+        job(1, key_scope="t"),
+        job(3, key_scope="x"),
+        push(TASK, ids=[4]),
+        job(4, key_scope=""),
+        subscribe(),
+        publish(KEY | TASK, KEY, stored=1),
+        job(5, key_scope=TOPIC),
+    ],
+    "CheckRelease": [Call("CheckRelease", {"release": "0.7.0"})],
     "NewItem.key_scope: a job or a kept key without one meets all": [
         policy(keep_keys=AN_HOUR),
         policy(OTHER, keep_keys=AN_HOUR),
@@ -832,10 +844,6 @@ CASES: dict[str, list[Step]] = {
         expect(policy(exempt_wakes=False), {"queue": {"policy": {"exempt_wakes": None}}}),
         save(2, 2, wait=0),
         receive(),
-    ],
-    "Policy.private_results": [
-        policy(private_results=True),
-        expect(policy(private_results=False), {"queue": {"policy": {"private_results": None}}}),
     ],
     "Policy.keep_arguments": [
         policy(keep_arguments=True),

@@ -67,8 +67,8 @@ class Proxy:
         # While it is clear, no AddTracebacks reaches the replica.
         self.passes = threading.Event()
         self.passes.set()
-        # Whether AddTracebacks gets a name that the replica does not know, as if that were older.
-        self.is_old = False
+        # Whether AddTracebacks gets a name that the replica does not know.
+        self.refuses_tracebacks = False
         # The next response with these bytes is lost, together with its connection.
         self.loses: list[bytes] = []
         # These calls take so many seconds to reach the replica.
@@ -163,7 +163,7 @@ class Proxy:
                 self._pass(headers[":path"], headers["content-type"], body, partial(send, data))
 
     def _renamed(self, path: str) -> str:
-        return path.replace("AddTracebacks", "Unknown") if self.is_old else path
+        return path.replace("AddTracebacks", "Unknown") if self.refuses_tracebacks else path
 
     def _pass(self, path: str, content_type: str, body: bytes, send: Callable[[], None]) -> None:
         name = path.rpartition("/")[2]

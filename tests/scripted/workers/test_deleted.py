@@ -1,14 +1,12 @@
 """A queue is deleted under the workers that have declared it."""
 
-import pytest
 from bench import only
 
 pytestmark = only("supervisor", "python", "go", "typescript")
 
 
-@pytest.mark.parametrize("name", [{"app": "shop"}, {}], ids=["named", "unnamed"])
-def test_a_worker_declares_a_deleted_queue_again(bench, name):
-    bench.start(topic="paid", topic_queue="mail", cron_queue="reports", **name)
+def test_a_worker_declares_a_deleted_queue_again(bench):
+    bench.start(app="shop", topic="paid", topic_queue="mail", cron_queue="reports")
     [id] = bench.send("sleep")
     bench.until("it works", lambda: id in bench.done())
     bench.client.delete_queue("mail")

@@ -76,11 +76,10 @@ def test_a_worker_that_had_no_free_slot_in_an_outage_does_not_take_its_own_jobs_
 
 
 @only("supervisor", "python", "go", "typescript")
-def test_a_worker_says_that_a_job_cannot_send_itself_again_while_its_key_is_kept(bench):
+def test_a_chain_does_not_end_in_silence_while_its_key_is_kept(bench):
     bench.set(keep_keys=3600)
-    ids = bench.send("again", key="a") + bench.send("again", key="b")
+    ids = bench.send("again", key="a")
     bench.start()
-    assert bench.until_settled() == []
-    bench.worker.terminate()
-    bench.worker.wait()
-    assert (sorted(bench.begun()), bench.log().count("with its own key was skipped")) == (ids, 1)
+    job = bench.until_released(ids[0])
+    assert (bench.begun(), job.state, job.attempts) == (ids, "delayed", 0)
+    assert job.last_error.startswith("waits for a worker with other code: ") and "own key" in job.last_error

@@ -88,7 +88,7 @@ def test_a_later_attempt_skips_a_step(library):
 
 @only("supervisor", "python", "go", "typescript")
 def test_a_step_after_a_failed_one_is_refused_and_the_first_error_ends_the_attempt(bench):
-    flow = Flow(bench, "tidy", defaults="0.6", app="shop")
+    flow = Flow(bench, "tidy")
     job = bench.until_released(flow.id)
     assert (job.state, job.attempts, bench.notes("step")) == ("delayed", 1, [])
     assert "busy" in job.last_error and job.time_left > DAY / 2

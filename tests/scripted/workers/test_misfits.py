@@ -7,9 +7,9 @@ WAITS = "waits for a worker with other code: "
 WARNING = "waits up to a day for other code"
 
 
-def start(bench, **settings):
+def start(bench):
     bench.client.subscribe(QUEUE, "counted")
-    bench.start(count=1, app="shop", **settings)
+    bench.start(count=1, app="shop")
 
 
 def errors(bench):
@@ -17,21 +17,15 @@ def errors(bench):
 
 
 def test_the_sender_is_refused_and_the_group_goes_on(bench):
-    start(bench, defaults="0.6")
+    start(bench)
     bench.until("a job is done or released", lambda: bench.done() or any(job.last_error for job in bench.jobs()))
     assert bench.log().count("refused:") == 1 and "cannot read" in bench.log()
     assert bench.until_settled() == [] and len(bench.done()) == 1
 
 
-def test_without_the_defaults_nothing_is_checked(bench):
-    start(bench)
-    assert errors(bench)[0].startswith(WAITS)
-    assert WARNING not in bench.log() and "refused:" not in bench.log()
-
-
 def test_a_job_does_not_die_of_a_follow_up_that_other_code_may_read(bench):
     [relay] = bench.send("relay")
-    start(bench, defaults="0.6")
+    start(bench)
     assert errors(bench)[0].startswith(WAITS)
     bench.until("the job is done", lambda: relay not in [job.id for job in bench.jobs()])
     bench.until("it has warned", lambda: WARNING in bench.log())

@@ -59,16 +59,16 @@ def test_a_worker_warns_while_delayed_jobs_with_keys_stay_in_the_old_queue(bench
     def warnings():
         return [line for line in bench.log().splitlines() if "miss its delayed jobs" in line]
 
-    deploy(bench, topic_queue="former", defaults="0.6")
+    deploy(bench, topic_queue="former")
     [keyed] = bench.client.push("former", [ftqueue.NewItem("{}", headers={"task": "event"}, key="7", delay=3600)])
     others = [{"headers": {"task": "event"}}, {"headers": {"task": "other"}, "key": "8"}]
     bench.client.push("former", [ftqueue.NewItem("{}", delay=3600, **it) for it in others])
     for count in (1, 2):
-        deploy(bench, topic_queue="mail", defaults="0.6")
+        deploy(bench, topic_queue="mail")
         assert len(warnings()) == count
     assert "former" in warnings()[0] and "event" in warnings()[0]
     bench.client.change_items("former", "remove", [keyed])
-    deploy(bench, topic_queue="mail", defaults="0.6")
+    deploy(bench, topic_queue="mail")
     assert len(warnings()) == 2
 
 

@@ -125,15 +125,14 @@ def test_a_worker_that_is_refused_from_its_start_ends(bench, wrong):
 
 @probed
 @pytest.mark.parametrize(
-    ("name", "new", "lack"),
+    ("new", "lack"),
     [
-        ({"app": "shop"}, {"topic_queue": "pdf"}, "work on queue pdf"),
-        ({}, {"topic_queue": "pdf"}, "work on queue pdf"),
-        ({"app": "shop"}, {"topic_queue": QUEUE, "keep_result": 60}, "manage on queue ftqueue.results.jobs"),
+        ({"topic_queue": "pdf"}, "work on queue pdf"),
+        ({"topic_queue": QUEUE, "keep_result": 60}, "manage on queue ftqueue.results.jobs"),
     ],
-    ids=["named", "unnamed", "results"],
+    ids=["work", "results"],
 )
-def test_a_release_that_lacks_a_permission_ends_before_it_changes_anything(bench, name, new, lack):
+def test_a_release_that_lacks_a_permission_ends_before_it_changes_anything(bench, new, lack):
     def stored():
         schedules = [it.name for it in bench.client.list_schedules(QUEUE)]
         subscriptions = [(it.queue, it.pattern) for it in bench.client.list_subscriptions()]
@@ -142,7 +141,7 @@ def test_a_release_that_lacks_a_permission_ends_before_it_changes_anything(bench
     others = "".join(f'{it} = ["*"]\n' for it in ("push", "read", "subscribe", "publish"))
     others += f'manage = ["{QUEUE}", "pdf", "ftqueue.releases.*"]\n'
     break_file(bench, 0, ("worker", f'{others}work = ["{QUEUE}", "ftqueue.*"]'))
-    bench.start(topic="paid", topic_queue=QUEUE, cron_queue=QUEUE, **name)
+    bench.start(topic="paid", topic_queue=QUEUE, cron_queue=QUEUE, app="shop")
     bench.send("sleep")
     assert bench.until_settled() == []
     bench.worker.terminate()
@@ -150,7 +149,7 @@ def test_a_release_that_lacks_a_permission_ends_before_it_changes_anything(bench
     before, ids = stored(), bench.send("sleep")
     assert before[:2] == (["report"], [(QUEUE, "paid")])
 
-    bench.start(topic="sent", **new, **name)
+    bench.start(topic="sent", **new, app="shop")
     assert bench.worker.wait(PATIENCE) == 1
     assert f"lacks the right {lack}" in bench.log()
     assert stored() == before

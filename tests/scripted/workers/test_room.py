@@ -51,7 +51,7 @@ def test_a_worker_whose_declaration_is_refused_works_and_says_so(bench):
     bench.client.set_queue("team.other")
     set_quota(bench, "queues", "team", 1)
     [id] = bench.send("sleep")
-    bench.start(topic="sold")
+    bench.start(app="shop", topic="sold")
     bench.until("the job is done", lambda: bench.done() == [id])
     [warning] = bench.until("it warns", lambda: [it for it in bench.log().splitlines() if "not in force" in it])
     assert all(word in warning for word in ("subscription", "sold", "team.events", "the quota of 1 queues"))
@@ -67,7 +67,7 @@ def test_jobs_whose_follow_ups_find_no_space_hold_up_no_other_queue(bench):
     bench.client.set_queue("other", max_items=1)
     bench.client.push("other", ["first"])
     ids = bench.send("forward", 40)
-    bench.start(topic="sold", concurrency=2)
+    bench.start(app="shop", topic="sold", concurrency=2)
     bench.until("each slot has had a job", lambda: len(bench.done()) >= 2)
     for _ in range(10):
         bench.client.publish("sold", "{}")

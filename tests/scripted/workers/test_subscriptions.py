@@ -54,11 +54,11 @@ def test_a_dropped_topic_is_unsubscribed_at_once_and_old_workers_get_its_events(
 @pytest.mark.parametrize(
     ("app", "pattern"),
     [("billing", "sent.*"), ("billing", "sent.a"), ("", "sent.a*")],
-    ids=["wider", "narrower", "unnamed"],
+    ids=["wider", "narrower", "unnoted"],
 )
 def test_a_dropped_subscriber_leaves_its_events_to_another_app(bench, app, pattern):
     other_release(bench, {QUEUE: ["paid", "sent.a*"]})
-    # An app without a name leaves no notes, so nothing proves that an event is unwanted.
+    # An app without the permission leaves no notes, so nothing proves that an event is unwanted.
     if app:
         other_release(bench, {QUEUE: [pattern]}, runs=True, app=app)
     bench.client.publish("sent.a", "{}", group="g")
@@ -67,7 +67,7 @@ def test_a_dropped_subscriber_leaves_its_events_to_another_app(bench, app, patte
     assert bench.jobs("dead") == []
     bench.worker.terminate()
     bench.worker.wait()
-    bench.start(app=app, topic=pattern, topic_queue=QUEUE)
+    bench.start(app="billing", topic=pattern, topic_queue=QUEUE)
     bench.until("the other app has run the event", lambda: not bench.jobs())
 
 

@@ -53,7 +53,7 @@ def test_a_storm_sends_its_text_once_and_delays_no_release(bench: Bench, proxy: 
 
 
 def test_a_worker_works_and_ends_without_a_word_if_tracebacks_are_refused(bench: Bench, proxy: Proxy) -> None:
-    proxy.is_old = True
+    proxy.refuses_tracebacks = True
     bench.set(max_attempts=1)
     bench.send("fail")
     bench.start(ftqueue_endpoints=proxy.endpoint)

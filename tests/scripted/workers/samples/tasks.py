@@ -13,7 +13,7 @@ from decimal import Decimal
 
 import ftqueue
 
-app = ftqueue.App(queue="jobs", name=os.environ.get("APP", ""), defaults=os.environ.get("DEFAULTS"))
+app = ftqueue.App(queue="jobs", name=os.environ.get("APP", ""))
 
 
 def setting(name):
@@ -238,7 +238,7 @@ for name, _, key in (each.partition(":") for each in os.environ.get("CRONS", "")
     app.task(lambda job: None, name=name, queue="cron", cron="@yearly", **options)
 if "COUNT" in os.environ:
 
-    @app.task(topics="counted", strict=True)
+    @app.task(topics="counted")
     def count(job, n: Decimal):
         note("end", job)
 
