@@ -28,13 +28,12 @@ mod test_tools;
 
 pub use client::{
     Answered, Batch, CallError, Cause, Change, ChildResult, Children, Client, ClientOptions,
-    Commit, Defaults, Endpoint, Filter, Flow, FlowAction, FlowChange, InvalidBatch,
-    InvalidEndpoint, Item, ItemState, Job, JobFailure, JobId, JobSource, Joined, KeyInfo, Leases,
-    Moved, Named, NewItem, NewJob, NewSchedule, NewSignal, NewSubscription, Outcome, Overrides,
-    Page, Policy, Progress, Published, Queue, QueueInfo, QueueSettings, QueueUpdate, Rate, Receive,
-    ReceiveOptions, Received, Release, Remove, Results, ResultsOf, Save, Saved, Schedule,
-    Selection, Signal, SignalValue, SignalWait, Signalled, Spawn, Subscription, Target, TimedOut,
-    Trouble, WaitState, Worker,
+    Commit, Endpoint, Filter, Flow, FlowAction, FlowChange, InvalidBatch, InvalidEndpoint,
+    ItemState, Job, JobFailure, JobId, JobSource, Joined, KeyInfo, Leases, Moved, Named, NewJob,
+    NewSchedule, NewSignal, NewSubscription, Outcome, Overrides, Page, Policy, Progress, Published,
+    QueueInfo, QueueUpdate, Rate, ReceiveOptions, Received, Release, Results, ResultsOf, Save,
+    Saved, Schedule, Selection, Signal, SignalValue, SignalWait, Signalled, Spawn, Subscription,
+    Target, TimedOut, Trouble, WaitState, Worker,
 };
 pub use model::operation::{QueueId, RequestName};
 

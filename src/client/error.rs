@@ -53,9 +53,10 @@ impl CallError {
     }
 
     /// Whether a worker that has been accepted waits for this to pass. A refusal then means that a callers file has changed,
-    /// and giving up would repeat finished jobs.
+    /// and giving up would repeat finished jobs. A replica that lacks a call has yet to be upgraded.
     pub(super) fn is_outage(&self) -> bool {
-        self.is_temporary() || self.parts.failure.is_denial()
+        let failure = &self.parts.failure;
+        self.is_temporary() || failure.is_denial() || failure.is_unknown_method()
     }
 
     /// All that is known.

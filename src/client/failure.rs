@@ -170,19 +170,11 @@ impl Failure {
         self.cause == FailureCause::Replica && self.reason == REQUEST_FORGOTTEN
     }
 
-    /// Whether this replica is of 0.4.0 or 0.5.0, and refuses a batch with both a queue and a topic. Only its text says so.
-    pub(crate) fn lacks_events_for_queues(&self) -> bool {
-        self.code == Code::InvalidArgument && self.message.contains("topic is set as well as queue")
-    }
-
     /// Adjusts the failure for an earlier try that may have been executed: `NotExecuted` for this try says nothing about
     /// that one. Invalid arguments are the exception. An invalid request is invalid at every try, and a name that stands for
-    /// another operation never stands for this one. But a request can be too large for only one of several proxies,
-    /// or too new for only one replica.
+    /// another operation never stands for this one. But a request can be too large for only one of several proxies.
     pub(crate) fn after_unknown(mut self) -> Self {
-        let is_invalid = self.code == Code::InvalidArgument
-            && self.reason != TOO_LARGE
-            && !self.lacks_events_for_queues();
+        let is_invalid = self.code == Code::InvalidArgument && self.reason != TOO_LARGE;
         if self.outcome == Outcome::NotExecuted && !is_invalid {
             self.outcome = Outcome::Unknown;
             if let Some(said) = self.metadata.get_mut("outcome") {
@@ -335,10 +327,6 @@ mod tests {
         let reused =
             refusal(Code::InvalidArgument, "REQUEST_REUSED", &not_executed).after_unknown();
         assert_eq!(reused.outcome, Outcome::NotExecuted);
-        let of_0_5 = "pushes[0].topic is set as well as queue: give one of them";
-        let too_new = Failure::from_status(&Status::invalid_argument(of_0_5));
-        assert_eq!(too_new.outcome, Outcome::NotExecuted);
-        assert_eq!(too_new.after_unknown().outcome, Outcome::Unknown);
         let executed =
             refusal(Code::NotFound, "QUEUE_NOT_FOUND", &[("sequence", "3")]).after_unknown();
         assert_eq!(executed.outcome, Outcome::Executed { sequence: 3 });

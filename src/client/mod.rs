@@ -29,6 +29,7 @@ mod names;
 mod options;
 mod queues;
 mod random;
+mod release;
 mod replica;
 mod replicas;
 mod retry;
@@ -41,7 +42,7 @@ use std::fmt;
 use std::future::{Future, pending};
 use std::pin::{Pin, pin};
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
 use tokio::time::{Instant, timeout_at};
@@ -66,17 +67,16 @@ pub(crate) use link::{Answers, Link, decode};
 pub(crate) use location::Location;
 pub use options::ClientOptions;
 pub use queues::{
-    Cause, Change, ChildResult, Children, Commit, Filter, FlowAction, FlowChange, Item, ItemState,
-    Job, JobFailure, JobId, JobSource, KeyInfo, Leases, Moved, NewItem, NewJob, NewSchedule,
-    NewSignal, NewSubscription, Overrides, Page, Policy, Progress, Published, Queue, QueueInfo,
-    QueueSettings, QueueUpdate, Rate, Receive, ReceiveOptions, Received, Release, Remove, Results,
-    ResultsOf, Save, Saved, Schedule, Selection, Signal, SignalWait, Signalled, Subscription,
-    Target, WaitState,
+    Cause, Change, ChildResult, Children, Commit, Filter, FlowAction, FlowChange, ItemState, Job,
+    JobFailure, JobId, JobSource, KeyInfo, Leases, Moved, NewJob, NewSchedule, NewSignal,
+    NewSubscription, Overrides, Page, Policy, Progress, Published, QueueInfo, QueueUpdate, Rate,
+    ReceiveOptions, Received, Release, Results, ResultsOf, Save, Saved, Schedule, Selection,
+    Signal, SignalWait, Signalled, Subscription, Target, WaitState,
 };
 pub(crate) use queues::{grouped, publish_request, push_request};
 pub(crate) use worker::{BATCH, LABEL};
 pub use worker::{
-    Batch, Defaults, Flow, InvalidBatch, Joined, SignalValue, Spawn, TimedOut, Trouble, Worker,
+    Batch, Flow, InvalidBatch, Joined, SignalValue, Spawn, TimedOut, Trouble, Worker,
 };
 
 /// A replica's answer to an operation that was executed and not rejected.
@@ -122,6 +122,9 @@ impl<A> Called<A> {
 /// endpoint whose name has several addresses counts as a replica at each of them; the name is resolved again whenever a
 /// connection is made. A request that changes state carries a name, and the replicas execute each name only once. So a try
 /// whose answer was lost can safely be repeated. [`CallError::outcome`] says what is known when the time was up.
+///
+/// The cluster must have finished its upgrade to this library's release. The first call asks for that. Until then, calls fail
+/// with `METHOD_UNKNOWN` or `UPGRADE_UNDER_WAY`, and are not sent.
 ///
 /// If the cluster's list of replicas changes, the client learns the new endpoints, and tries them after those that it was
 /// given. For that it asks a replica for its status every 10 s, on a task that ends with the last clone.
@@ -172,6 +175,8 @@ struct Inner {
     learner: Learner,
     timeout: Duration,
     names: Names,
+    /// Until the cluster is known to have this library's [`release`].
+    must_check: AtomicBool,
     /// See [`Client::skipped_retries`].
     skipped: AtomicU64,
     unanswered: queues::Unanswered,
@@ -194,12 +199,13 @@ impl Client {
         options: ClientOptions,
         resolve: Resolve,
     ) -> Self {
-        let ClientOptions { timeout, name, credentials } = options;
+        let ClientOptions { timeout, name, credentials, checks_release } = options;
         let given = |(client, next)| Names::given(client, next, timeout);
         let names = name.map_or_else(Names::random, given);
         let replicas = Arc::new(Replicas::new(endpoints, resolve, credentials));
         let (learner, skipped, unanswered) = Default::default();
-        let inner = Inner { replicas, learner, timeout, names, skipped, unanswered };
+        let must_check = AtomicBool::new(checks_release);
+        let inner = Inner { replicas, learner, timeout, names, must_check, skipped, unanswered };
         Self { inner: Arc::new(inner), unreached: None }
     }
 
@@ -407,7 +413,7 @@ impl fmt::Debug for Client {
 }
 
 impl Inner {
-    /// All tries of a call.
+    /// All tries of a call, after those of the check if it is the first.
     async fn tries(
         &self,
         ask: &dyn AnyAsking,
@@ -416,8 +422,22 @@ impl Inner {
         stop: impl Future<Output = ()>,
         unreached: impl FnOnce(&Failure),
     ) -> Tried<()> {
-        let calls = Calls { replicas: &self.replicas, learner: &self.learner, ask, request };
-        retry::call(&calls, bounds, stop, unreached).await
+        let (mut stop, mut unreached) = (pin!(stop), Some(unreached));
+        let mut once = |why: &Failure| unreached.take().into_iter().for_each(|tell| tell(why));
+        let (replicas, learner) = (&self.replicas, &self.learner);
+        if self.must_check.load(Relaxed) {
+            let check = Asking::new(release::request());
+            let calls = Calls { replicas, learner, ask: &check, request: None };
+            let checked = retry::call(&calls, bounds, stop.as_mut(), &mut once).await;
+            if let Err(failure) = checked.result {
+                let maybe_executed = bounds.maybe_executed;
+                let result = Err(retry::in_all(release::refusal(failure), maybe_executed));
+                return Tried { location: checked.location, result, maybe_executed };
+            }
+            self.must_check.store(false, Relaxed);
+        }
+        let calls = Calls { replicas, learner, ask, request };
+        retry::call(&calls, bounds, stop.as_mut(), &mut once).await
     }
 }
 

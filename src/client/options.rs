@@ -14,6 +14,7 @@ pub struct ClientOptions {
     pub(super) timeout: Duration,
     pub(super) name: Option<(Box<str>, u64)>,
     pub(super) credentials: Credentials,
+    pub(super) checks_release: bool,
 }
 
 impl ClientOptions {
@@ -78,6 +79,13 @@ impl ClientOptions {
         self
     }
 
+    /// For the commands and their tests, which must also work while an upgrade is held.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn without_release_check(self) -> Self {
+        Self { checks_release: false, ..self }
+    }
+
     /// All certificates and the token at once.
     pub(crate) fn credentials(self, credentials: Credentials) -> Self {
         Self { credentials, ..self }
@@ -86,6 +94,11 @@ impl ClientOptions {
 
 impl Default for ClientOptions {
     fn default() -> Self {
-        Self { timeout: Self::DEFAULT_TIMEOUT, name: None, credentials: Credentials::default() }
+        Self {
+            timeout: Self::DEFAULT_TIMEOUT,
+            name: None,
+            credentials: Credentials::default(),
+            checks_release: true,
+        }
     }
 }

@@ -34,8 +34,7 @@ impl Commit {
         self.add(Batch { queue: queue.into(), ..Batch::default() }, jobs)
     }
 
-    /// Publishes jobs as [`Client::publish`] does. They are stored after those of [`Self::send`]. It needs replicas of release
-    /// 0.4.0 or later.
+    /// Publishes jobs as [`Client::publish`] does. They are stored after those of [`Self::send`].
     #[must_use]
     pub fn publish<I: Into<NewJob>>(self, topic: &str, jobs: impl IntoIterator<Item = I>) -> Self {
         self.add(Batch { topic: topic.into(), ..Batch::default() }, jobs)

@@ -1,4 +1,4 @@
-//! Finds jobs by a filter, and retries, cancels or removes them. Replicas before 0.4.0 refuse all of this with `METHOD_UNKNOWN`.
+//! Finds jobs by a filter, and retries, cancels or removes them.
 
 use std::time::SystemTime;
 
@@ -20,14 +20,14 @@ impl Filter {
         self
     }
 
-    /// It has this [task](Job::task): up to 1,000 bytes; empty for any. This needs replicas of 0.5.0.
+    /// It has this [task](Job::task): up to 1,000 bytes; empty for any.
     #[must_use]
     pub fn task(mut self, task: impl Into<String>) -> Self {
         self.0.task = task.into();
         self
     }
 
-    /// Its body contains this text, in the same case: up to 1,000 bytes. This needs replicas of 0.5.0.
+    /// Its body contains this text, in the same case: up to 1,000 bytes.
     #[must_use]
     pub fn body(mut self, part: impl Into<String>) -> Self {
         self.0.body = part.into();
@@ -76,7 +76,7 @@ impl Filter {
         self
     }
 
-    /// It died of this: it is dead, or a dead letter. This needs replicas of 0.5.0.
+    /// It died of this: it is dead, or a dead letter.
     #[must_use]
     pub fn cause(mut self, cause: Cause) -> Self {
         self.0.set_cause(match cause {
@@ -87,21 +87,21 @@ impl Filter {
         self
     }
 
-    /// It is a child of this job. This needs replicas of 0.5.0, and the permission `read` on the parent's queue too.
+    /// It is a child of this job. This needs the permission `read` on the parent's queue too.
     #[must_use]
     pub fn parent(mut self, queue: impl Into<String>, id: u64) -> Self {
         self.0.parent = Some(JobId { queue: queue.into(), id });
         self
     }
 
-    /// It has started children. This needs replicas of 0.5.0.
+    /// It has started children.
     #[must_use]
     pub fn has_children(mut self) -> Self {
         self.0.has_children = true;
         self
     }
 
-    /// It is a dead letter with this [source](Job::source); empty for any. This needs replicas of 0.5.0.
+    /// It is a dead letter with this [source](Job::source); empty for any.
     #[must_use]
     pub fn source(mut self, queue: impl Into<String>) -> Self {
         self.0.source_queue = Some(queue.into());

@@ -1,31 +1,25 @@
-//! The types of work queues that can grow.
-//!
-//! Those in `types.rs` have only public fields, so a new field would break programs. Each has a counterpart here with
-//! private fields. What a caller gives wraps its request message: a new option is one method. What a caller gets derefs to
-//! the fixed type: a new result is a private field and a method.
+//! Jobs as they are sent and received, and the options of a receive.
 
-use std::mem::take;
-use std::ops::Deref;
+use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
 use super::saved::{Children, JobFailure, JobId, Progress, Saved};
 use super::signals::{Signal, SignalWait, WaitState};
-use super::types::{Item, ItemState, NewItem, Receive};
+use super::types::ItemState;
 use super::{duration, given, time};
 use crate::net::proto;
 
-/// An item to send with [`Client::send_jobs`](crate::Client::send_jobs). A body alone or a [`NewItem`] converts to one.
+/// A job to send with [`Client::send_jobs`](crate::Client::send_jobs). A body alone converts to one: bytes or text.
 #[derive(Clone, PartialEq, Default, Debug)]
 pub struct NewJob(pub(crate) proto::NewItem);
 
 impl NewJob {
     /// A job with this body: at most 1 MiB.
     pub fn new(body: impl Into<Vec<u8>>) -> Self {
-        NewItem::new(body).into()
+        Self(proto::NewItem { body: body.into().into(), ..Default::default() })
     }
 
-    /// Adds a header. A job has at most 16. With its body, they can have 1 MiB and 4 KiB. Until all replicas run 0.4.0, they
-    /// can have 4,096 bytes in all.
+    /// Adds a header. A job has at most 16. With its body, they can have 1 MiB and 4 KiB.
     #[must_use]
     pub fn header(mut self, key: impl Into<String>, value: impl Into<String>) -> Self {
         self.0.headers.insert(key.into(), value.into());
@@ -76,9 +70,9 @@ impl NewJob {
         self
     }
 
-    /// The scope of its [key](Self::key), such as its task: up to 100 bytes; empty for none. Jobs of two different scopes
-    /// neither skip nor replace each other. A job without a scope shares its key with all of them. Until all replicas run
-    /// 0.6.0, the scope is dropped.
+    /// The scope of its [key](Self::key): up to 100 bytes. Jobs of two different scopes neither skip nor replace each other.
+    /// If it is empty, as by default, it is the job's topic or else its task. So give one scope to tasks that share their keys.
+    /// A job with none of these shares its key with all scopes.
     #[must_use]
     pub fn key_scope(mut self, scope: impl Into<String>) -> Self {
         self.0.key_scope = scope.into();
@@ -86,8 +80,7 @@ impl NewJob {
     }
 
     /// It is removed this long after it is sent, unless a worker has it then: 1 s to 366 days. Not together with
-    /// [`Self::ttl`]. The queue's [`max_age`](crate::QueueUpdate::max_age) holds too. Until all replicas run 0.6.0, only that
-    /// one does.
+    /// [`Self::ttl`]. The queue's [`max_age`](crate::QueueUpdate::max_age) holds too.
     #[must_use]
     pub fn max_age(mut self, age: Duration) -> Self {
         self.0.max_age = Some(duration(age));
@@ -95,7 +88,7 @@ impl NewJob {
     }
 
     /// Debounce: if the job that waits with its [key](Self::key) was sent with this option too, that one is removed, and this
-    /// one is stored. It needs a key, and replicas of release 0.4.0.
+    /// one is stored. It needs a key.
     #[must_use]
     pub fn replace(mut self, replace: bool) -> Self {
         self.0.replace = replace;
@@ -113,16 +106,38 @@ impl NewJob {
     }
 }
 
-impl<T: Into<NewItem>> From<T> for NewJob {
-    fn from(item: T) -> Self {
-        Self(item.into().into())
+impl<T: Into<Vec<u8>>> From<T> for NewJob {
+    fn from(body: T) -> Self {
+        Self::new(body)
     }
 }
 
-/// An item in a queue. It derefs to [`Item`], so `job.body` and `job.lease` work. `Item::from(job)` takes them without a copy.
+/// A job in a queue.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Job {
-    pub(in crate::client) item: Item,
+    /// Unique in its queue, and higher than those of all jobs before it.
+    pub id: u64,
+    /// For [`Client::ack`](crate::Client::ack), `renew` and `release`. It rises with every hand-out, so a store can refuse
+    /// writes of an older one.
+    pub lease: u64,
+    /// The name of its queue.
+    pub queue: String,
+    /// What was sent.
+    pub body: Vec<u8>,
+    /// What was sent with it.
+    pub headers: BTreeMap<String, String>,
+    /// How often it was handed out, this time included.
+    pub attempts: u32,
+    /// Why the last attempt failed; empty if none has.
+    pub last_error: String,
+    /// How long its lease or delay lasts at least, from when the replica answered. The time that the call took is
+    /// subtracted.
+    pub time_left: Duration,
+    /// When it was sent, by the clock of the replica that was called; nothing for integers pushed by
+    /// [`Client::push`](crate::Client::push).
+    pub push_time: Option<SystemTime>,
+    /// Its state.
+    pub state: ItemState,
     is_body_lost: bool,
     group: Option<String>,
     key: Option<String>,
@@ -216,7 +231,7 @@ impl Job {
         self.waits_for
     }
 
-    /// Its header `task`. For a listed job of Celery, replicas from 0.5.0 on give Celery's name for it.
+    /// Its header `task`. For a listed job of Celery, it is Celery's name for the task.
     pub fn task(&self) -> Option<&str> {
         let header = || self.headers.get("task").filter(|name| !name.is_empty());
         self.task.as_ref().or_else(header).map(String::as_str)
@@ -248,7 +263,7 @@ impl Job {
         self.is_suspect
     }
 
-    /// Its limit of attempts; 0 for no limit. Only a received job has it, and only from a replica of 0.5.0 or later.
+    /// Its limit of attempts; 0 for no limit. Only a received job has it.
     pub fn max_attempts(&self) -> Option<u32> {
         self.max_attempts
     }
@@ -294,54 +309,49 @@ impl Job {
         self.parent.as_deref()
     }
 
-    /// Whether its queue is known to allow more than one attempt.
+    /// Whether a received job can have more than one attempt.
     pub(crate) fn can_run_twice(&self) -> bool {
-        self.max_attempts.map_or(self.attempts > 1, |most| most != 1)
+        self.max_attempts != Some(1)
     }
 }
 
 impl From<proto::Item> for Job {
-    fn from(mut item: proto::Item) -> Self {
+    fn from(item: proto::Item) -> Self {
         let source = |proto::Source { queue, id, attempts }| JobSource { queue, id, attempts };
         Self {
+            state: item.state().into(),
+            id: item.id,
+            lease: item.lease,
+            queue: item.queue,
+            body: item.body.into(),
+            headers: item.headers.into_iter().collect(),
+            attempts: item.attempts,
+            last_error: item.last_error,
+            time_left: item.time_left.and_then(proto::length).unwrap_or_default(),
+            push_time: time(item.push_time),
             is_body_lost: item.body_lost,
-            group: given(take(&mut item.group)),
-            key: given(take(&mut item.key)),
-            key_scope: given(take(&mut item.key_scope)),
+            group: given(item.group),
+            key: given(item.key),
+            key_scope: given(item.key_scope),
             replaces: item.replace,
             remove_time: time(item.remove_time),
             priority: item.priority,
             due_time: time(item.due_time),
             expire_time: time(item.expire_time),
-            worker: given(take(&mut item.worker)),
+            worker: given(item.worker),
             waits_for: (item.waits_for > 0).then_some(item.waits_for),
-            task: given(take(&mut item.task)),
-            topic: given(take(&mut item.topic)),
+            task: given(item.task),
+            topic: given(item.topic),
             first_time: time(item.first_time),
             move_time: time(item.move_time),
             is_suspect: item.suspect,
             max_attempts: item.max_attempts,
-            source: item.source.take().map(source).map(Box::new),
+            source: item.source.map(source).map(Box::new),
             is_child: item.child,
-            saved: item.saved.take().map(|saved| Box::new(saved.into())),
-            parent: item.parent.take().map(|it| Box::new(JobId { queue: it.queue, id: it.id })),
-            failure: item.failure.take().map(|it| Box::new(it.into())),
-            item: item.into(),
+            saved: item.saved.map(|saved| Box::new(saved.into())),
+            parent: item.parent.map(|it| Box::new(JobId { queue: it.queue, id: it.id })),
+            failure: item.failure.map(|it| Box::new(it.into())),
         }
-    }
-}
-
-impl From<Job> for Item {
-    fn from(job: Job) -> Self {
-        job.item
-    }
-}
-
-impl Deref for Job {
-    type Target = Item;
-
-    fn deref(&self) -> &Item {
-        &self.item
     }
 }
 
@@ -389,14 +399,14 @@ impl ReceiveOptions {
     }
 
     /// Whether a group that has no lease gives a run: as many of its first jobs as fit, in their order. By default the group
-    /// then waits until all their leases are over. It needs replicas of release 0.4.0 or later.
+    /// then waits until all their leases are over.
     #[must_use]
     pub fn runs(mut self, runs: bool) -> Self {
         self.request.runs = runs;
         self
     }
 
-    /// Whether the jobs keep the time of their first hand-out, as [`Job::first_time`]. It needs the same release.
+    /// Whether the jobs keep the time of their first hand-out, as [`Job::first_time`].
     #[must_use]
     pub fn keep_first_time(mut self, keep: bool) -> Self {
         self.request.keep_first_time = keep;
@@ -406,17 +416,8 @@ impl ReceiveOptions {
 
 impl Default for ReceiveOptions {
     fn default() -> Self {
-        Receive::default().into()
-    }
-}
-
-impl From<Receive> for ReceiveOptions {
-    fn from(Receive { max_items, lease, wait }: Receive) -> Self {
-        let lease_duration = lease.map(duration);
-        Self {
-            request: proto::ReceiveRequest { max_items, lease_duration, ..Default::default() },
-            wait,
-        }
+        let request = proto::ReceiveRequest { max_items: 1, ..Default::default() };
+        Self { request, wait: Duration::from_secs(20) }
     }
 }
 

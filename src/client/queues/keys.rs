@@ -1,4 +1,4 @@
-//! What holds a key, and freeing keys. Replicas before 0.4.0 refuse both with `METHOD_UNKNOWN`.
+//! What holds a key, and freeing keys.
 
 use std::time::Duration;
 
@@ -21,18 +21,11 @@ pub struct KeyInfo {
 /// Keys.
 impl Client {
     /// Whether a key is taken, and by what. Any right on the queue is enough, so a sender whose job was skipped can ask.
+    /// The [scope](crate::NewJob::key_scope) is usually a task's name. An empty one means all scopes.
     ///
     /// # Errors
     /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` if there is no such queue.
-    pub async fn get_key(&self, queue: &str, key: &str) -> Result<Answered<KeyInfo>, CallError> {
-        self.get_scoped_key(queue, key, "").await
-    }
-
-    /// The same for a job with this [scope](crate::NewJob::key_scope). An empty one means all scopes.
-    ///
-    /// # Errors
-    /// As [`Self::get_key`].
-    pub async fn get_scoped_key(
+    pub async fn get_key(
         &self,
         queue: &str,
         key: &str,
@@ -51,22 +44,13 @@ impl Client {
         })
     }
 
-    /// Frees a key that is kept after its job's ack or in a window, and says whether it was kept. Without a window, a job that
-    /// still has the key goes on holding it. Not tried again if it may have been executed: another job can have used the key since.
+    /// Frees a key that is kept after its job's ack or in a window, and gives in how many scopes it was kept. An empty scope means
+    /// all. Without a window, a job that still has the key goes on holding it. Not tried again if it may have been executed:
+    /// another job can have used the key since.
     ///
     /// # Errors
     /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` if there is no such queue.
-    pub async fn free_key(&self, queue: &str, key: &str) -> Result<Answered<bool>, CallError> {
-        let request =
-            FreeKeyRequest { queue: queue.to_owned(), key: key.to_owned(), ..Default::default() };
-        self.call(request).await.typed(|answer| Some(answer.freed))
-    }
-
-    /// The same for jobs with this [scope](crate::NewJob::key_scope). An empty one means all scopes. Gives in how many it was kept.
-    ///
-    /// # Errors
-    /// As [`Self::free_key`].
-    pub async fn free_scoped_key(
+    pub async fn free_key(
         &self,
         queue: &str,
         key: &str,

@@ -9,7 +9,7 @@ use crate::net::proto::CheckLeasesRequest;
 pub struct Leases {
     /// Their jobs were cancelled.
     pub cancelled: Vec<u64>,
-    /// Their jobs were retried, removed or delivered again. Replicas before 0.6.0 report none.
+    /// Their jobs were retried, removed or delivered again.
     pub lost: Vec<u64>,
 }
 

@@ -3,7 +3,6 @@
 mod causes;
 mod commit;
 mod find;
-mod fixed;
 mod jobs;
 mod keys;
 mod leases;
@@ -42,13 +41,13 @@ pub use self::signals::{NewSignal, Signal, SignalWait, Signalled, WaitState};
 pub(crate) use self::topics::publish_request;
 pub use self::topics::{NewSubscription, Published, Subscription};
 pub use self::tree::{FlowAction, FlowChange};
-pub use self::types::{Item, ItemState, NewItem, Page, Queue, QueueSettings, Receive, Remove};
+pub use self::types::{ItemState, Page};
 use super::{Answered, CallError, Called, Client, Named};
 use crate::net::proto::get_item_request::By;
 use crate::net::proto::{
     AckRequest, AckResponse, DeleteQueueRequest, GetItemRequest, GetQueueRequest, ListItemsRequest,
-    ListQueuesRequest, PushRequest, PushResponse, ReleaseRequest, RemoveItemsRequest, RenewRequest,
-    RetryItemsRequest, SetQueueRequest, item,
+    ListQueuesRequest, PushRequest, PushResponse, ReleaseRequest, RenewRequest, SetQueueRequest,
+    item,
 };
 
 /// Work queues, by name.
@@ -75,9 +74,8 @@ impl Client {
     /// An item that is skipped because of its [key](NewJob::key) has the id 0.
     ///
     /// # Errors
-    /// A [`CallError`]; its reason is `QUEUE_AT_LIMIT`, `ITEMS_FULL` or `QUEUES_FULL` if there is no capacity left. Options
-    /// such as a delay are never ignored: until all replicas know them, the reason is `METHOD_UNKNOWN` or
-    /// `UPGRADE_UNDER_WAY`. A delay or a ttl fails with `CLOCKS_DIFFER` while the replicas disagree about the time.
+    /// A [`CallError`]; its reason is `QUEUE_AT_LIMIT`, `ITEMS_FULL` or `QUEUES_FULL` if there is no capacity left.
+    /// A delay or a ttl fails with `CLOCKS_DIFFER` while the replicas disagree about the time.
     pub async fn send_jobs<I: Into<NewJob>>(
         &self,
         queue: &str,
@@ -144,8 +142,7 @@ impl Client {
     ///
     /// # Errors
     /// A [`CallError`]; its reason is `QUEUES_FULL` or `ANNOTATIONS_FULL` if there is no capacity left, and
-    /// `QUEUE_NOT_FOUND` or `QUEUE_EXISTS` if its condition does not hold. Until all replicas know each of its fields, an
-    /// update fails with `METHOD_UNKNOWN` or `UPGRADE_UNDER_WAY`.
+    /// `QUEUE_NOT_FOUND` or `QUEUE_EXISTS` if its condition does not hold.
     pub async fn update_queue(
         &self,
         queue: &str,
@@ -158,8 +155,7 @@ impl Client {
     /// One queue, with its annotations. Changes nothing. Any right on the queue is enough.
     ///
     /// # Errors
-    /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` if there is no such queue. Until all replicas run 0.4.0, it is
-    /// `METHOD_UNKNOWN` or `UPGRADE_UNDER_WAY`: [`Self::describe_queues`] works throughout.
+    /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` if there is no such queue.
     pub async fn get_queue(&self, queue: &str) -> Result<Answered<QueueInfo>, CallError> {
         let request = GetQueueRequest { queue: queue.to_owned() };
         self.call(request).await.typed(|answer| answer.queue.map(QueueInfo::from))
@@ -215,78 +211,19 @@ impl Client {
         self.call(request).await.typed(read)
     }
 
-    /// The job with this id, in any state. Changes nothing.
+    /// The job with this id, or the newest one with this key, in any state. Changes nothing.
     ///
     /// # Errors
     /// A [`CallError`]; its reason is `ITEM_NOT_FOUND` if the job is done or removed, and `QUEUE_NOT_FOUND` if there is no
     /// such queue.
-    pub async fn get_job(&self, queue: &str, id: u64) -> Result<Answered<Job>, CallError> {
-        self.get_job_by(queue, Target::Id(id)).await
-    }
-
-    /// The newest job with this key, in any state. Changes nothing.
-    ///
-    /// # Errors
-    /// As [`Self::get_job`].
-    pub async fn get_job_by_key(&self, queue: &str, key: &str) -> Result<Answered<Job>, CallError> {
-        self.get_job_by(queue, Target::Key(key)).await
-    }
-
-    /// The job with this id, or the newest one with this key. A key can have a [scope](Target::ScopedKey). Changes nothing.
-    ///
-    /// # Errors
-    /// As [`Self::get_job`].
-    pub async fn get_job_by(
+    pub async fn get_job<'a>(
         &self,
         queue: &str,
-        job: Target<'_>,
+        job: impl Into<Target<'a>>,
     ) -> Result<Answered<Job>, CallError> {
-        let (by, key_scope) = job.fields(By::Id, By::Key);
+        let (by, key_scope) = job.into().fields(By::Id, By::Key);
         let request = GetItemRequest { queue: queue.to_owned(), by, key_scope, as_text: false };
         self.call(request).await.typed(|answer| answer.item.map(Job::from))
-    }
-
-    /// Removes the first 1,000 items with this key, leased ones too, and gives their number. [`Self::remove_items`] removes
-    /// by id. Not tried again if it may have been executed.
-    ///
-    /// # Errors
-    /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` if there is no such queue.
-    pub async fn remove_by_key(&self, queue: &str, key: &str) -> Result<Answered<u32>, CallError> {
-        let (queue, key) = (queue.to_owned(), key.to_owned());
-        let request = RemoveItemsRequest { queue, key, ..RemoveItemsRequest::default() };
-        self.call(request).await.typed(|answer| Some(answer.removed))
-    }
-
-    /// Removes items, leased ones too, and gives their number. Not tried again if it may have been executed.
-    ///
-    /// # Errors
-    /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` if there is no such queue.
-    pub async fn remove_items(
-        &self,
-        queue: &str,
-        which: Remove<'_>,
-    ) -> Result<Answered<u32>, CallError> {
-        let (ids, state) = match which {
-            Remove::Ids(ids) => (ids.to_vec(), None),
-            Remove::State(state) => (Vec::new(), Some(state)),
-        };
-        let (queue, state) = (queue.to_owned(), number(state));
-        let request = RemoveItemsRequest { queue, ids, state, key: String::new() };
-        self.call(request).await.typed(|answer| Some(answer.removed))
-    }
-
-    /// Makes dead items ready, and gives their number; their attempts count from 0. Those with these ids, up to 100; without
-    /// ids the first 1,000: for more, see [`Self::retry_all`]. Not tried again if it may have been executed.
-    /// See also [`Self::skipped_retries`].
-    ///
-    /// # Errors
-    /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` if there is no such queue.
-    pub async fn retry_items(&self, queue: &str, ids: &[u64]) -> Result<Answered<u32>, CallError> {
-        let request = RetryItemsRequest { queue: queue.to_owned(), ids: ids.to_vec() };
-        self.call(request).await.typed(|answer| {
-            self.note_skipped(answer.skipped);
-            Some(answer.retried)
-        })
     }
 }
 

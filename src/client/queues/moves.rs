@@ -31,8 +31,7 @@ impl Client {
     ///
     /// # Errors
     /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` if the queue or `to` is missing, and `QUEUE_AT_LIMIT` or `ITEMS_FULL`
-    /// if a target cannot take all of a step. What earlier steps did stays. Until all replicas run 0.4.0, the reason is
-    /// `METHOD_UNKNOWN` or `UPGRADE_UNDER_WAY`.
+    /// if a target cannot take all of a step. What earlier steps did stays.
     pub async fn move_jobs(
         &self,
         queue: &str,
@@ -46,7 +45,7 @@ impl Client {
     /// The same for selected jobs that are ready or delayed. A delayed job keeps the time until which it waits.
     ///
     /// # Errors
-    /// As [`Self::move_jobs`]. A replica before 0.5.0 refuses it with `METHOD_UNKNOWN`.
+    /// As [`Self::move_jobs`].
     pub async fn move_selected(
         &self,
         queue: &str,

@@ -1,4 +1,4 @@
-//! Overrides: settings that hold until they are cleared, whatever workers declare. They need replicas of release 0.6.0.
+//! Overrides: settings that hold until they are cleared, whatever workers declare.
 
 use std::time::Duration;
 
@@ -51,8 +51,7 @@ impl From<proto::Overrides> for Overrides {
 /// ```
 impl QueueUpdate {
     /// Whether the settings of this update become overrides. Each holds until it is cleared: other updates then change only
-    /// the value that returns afterwards. Annotations, failure handlers and the attempts of tasks cannot be overrides. It needs
-    /// replicas of release 0.6.0 or later.
+    /// the value that returns afterwards. Annotations, failure handlers and the attempts of tasks cannot be overrides.
     #[must_use]
     pub fn overriding(mut self, is_override: bool) -> Self {
         self.0.as_override = is_override;

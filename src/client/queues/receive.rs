@@ -55,23 +55,15 @@ impl Client {
         }
     }
 
-    /// Does not wait: a replica that leaves the acks undone says so only in its answer, and their leases could end before that.
+    /// Does not wait: a replica that hangs would hold the acks for as long, and their leases could end meanwhile.
     async fn ack_and_receive(
         &self,
         request: ReceiveRequest,
     ) -> Result<Answered<Received>, CallError> {
-        let acks = request.acks.clone();
         let request = ReceiveRequest { wait: Some(duration(Duration::ZERO)), ..request };
         let with_acks = self.tries_of(request);
-        let mut acks_done = false;
-        let mut answered = self.call(&with_acks).await.typed(|answer| {
-            acks_done = answer.acks_done;
-            Some(received(answer))
-        })?;
+        let mut answered = self.call(&with_acks).await.typed(|answer| Some(received(answer)))?;
         answered.answer.was_repeated = with_acks.was_repeated.into_inner();
-        if !acks_done {
-            answered.answer.lost = self.ack(&acks).await?.answer;
-        }
         Ok(answered)
     }
 

@@ -45,7 +45,7 @@ impl Release {
     }
 
     /// As [`Self::untried`], and this delivery has run none of the job's work. So the delivery does not count against a
-    /// [rate](crate::QueueUpdate::rate) either. Replicas before 0.6.0 do count it.
+    /// [rate](crate::QueueUpdate::rate) either.
     pub fn not_begun() -> Self {
         Self { not_begun: true, ..Self::untried() }
     }
@@ -71,8 +71,7 @@ impl Release {
         self
     }
 
-    /// The next attempt can begin after this time: up to 366 days. Until all replicas run 0.6.0, it is rounded up to seconds.
-    /// Until all run 0.5.0, the limit is 12 h.
+    /// The next attempt can begin after this time: up to 366 days.
     #[must_use]
     pub fn delay(self, delay: Duration) -> Self {
         Self { delay: Some(delay), ..self }

@@ -8,6 +8,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use super::{ItemState, QueueInfo};
 use crate::client::{CallError, Client};
 use crate::model::operation::work::limits::{MAX_IDS, MAX_TOUCHED};
+use crate::net::proto::RetryItemsRequest;
 
 const PAGE: u32 = MAX_TOUCHED as u32;
 
@@ -34,10 +35,18 @@ impl Client {
         let calls = dead.div_ceil(PAGE.into()).max(1);
         if calls == 1 || !self.retry_listed(queue, &mut add).await? {
             for _ in 0..calls {
-                add(self.retry_items(queue, &[]).await?.answer);
+                add(self.retry_some(queue, &[]).await?);
             }
         }
         Ok(retried)
+    }
+
+    /// Makes up to 100 dead jobs with these ids ready, or else the first 1,000. Gives their number.
+    pub(crate) async fn retry_some(&self, queue: &str, ids: &[u64]) -> Result<u32, CallError> {
+        let request = RetryItemsRequest { queue: queue.to_owned(), ids: ids.to_vec() };
+        let answer = self.call(request).await.typed(Some)?.answer;
+        self.note_skipped(answer.skipped);
+        Ok(answer.retried)
     }
 
     /// How many dead jobs the retries and moves of this client and its clones have left out so far, because their keys were
@@ -80,7 +89,7 @@ impl Client {
             };
             let ids: Vec<u64> = page.entries.iter().map(|job| job.id).collect();
             for ids in ids.chunks(MAX_IDS) {
-                add(self.retry_items(queue, ids).await?.answer);
+                add(self.retry_some(queue, ids).await?);
             }
             next = page.next;
             if next.is_none() {

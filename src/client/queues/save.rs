@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{Children, JobFailure, NewJob, duration, page};
-use crate::client::{Answered, CallError, Client, Failure};
+use crate::client::{Answered, CallError, Client};
 use crate::net::proto::list_results_request::By;
 use crate::net::proto::{self, Batch, ListResultsRequest, SaveRequest};
 
@@ -67,8 +67,7 @@ impl Save {
         self
     }
 
-    /// The checkpoint has a newly finished step. The present attempt becomes the first, and the job is no suspect. Replicas
-    /// before 0.6.0 ignore this.
+    /// The checkpoint has a newly finished step. The present attempt becomes the first, and the job is no suspect.
     #[must_use]
     pub fn finished_step(mut self) -> Self {
         self.0.finished_step = true;
@@ -77,7 +76,7 @@ impl Save {
 
     /// Ends the lease and resets the attempts. The job is delivered again once it has a signal with this name, or after the
     /// timeout: up to 366 days. If [`Saved::wait_for`](crate::Saved::wait_for) has the same name and this save has no
-    /// checkpoint, that wait goes on with its own timeout. It needs replicas of 0.6.0.
+    /// checkpoint, that wait goes on with its own timeout.
     #[must_use]
     pub fn wait_for(mut self, name: impl Into<String>, timeout: Option<Duration>) -> Self {
         let (name, timeout) = (name.into(), timeout.map(duration));
@@ -140,16 +139,9 @@ impl Client {
     /// counts once, however often it is tried. After an unknown outcome, send no different save on this lease.
     ///
     /// # Errors
-    /// A [`CallError`]. Its reason is `LEASE_LOST`, `WRONG_VERSION`, or one of [`Self::send_jobs`]. Until all replicas run
-    /// 0.5.0, it is `METHOD_UNKNOWN` or `UPGRADE_UNDER_WAY`. The same holds for 0.6.0 and a wait for a signal or a sleep. Behind
-    /// a proxy, an older replica can save the rest without that wait: the reason is then `BAD_ANSWER`, and the lease goes on.
+    /// A [`CallError`]. Its reason is `LEASE_LOST`, `WRONG_VERSION`, or one of [`Self::send_jobs`].
     pub async fn save(&self, save: Save) -> Result<Answered<Children>, CallError> {
-        let waits = save.0.wait_for.is_some();
-        let mut called = self.call(save.0).await;
-        if waits && called.result.as_ref().is_ok_and(|it| !it.answer.waits) {
-            let why = "an older replica saved the job, but ignored its wait: upgrade all replicas to 0.6.0 or later";
-            called.result = Err(Failure::bad_answer(why));
-        }
+        let called = self.call(save.0).await;
         called.typed(|answer| Some(answer.children.unwrap_or_default().into()))
     }
 
@@ -157,7 +149,8 @@ impl Client {
     /// Changes nothing.
     ///
     /// # Errors
-    /// A [`CallError`]. Its reason is `LEASE_LOST`, `ITEM_NOT_FOUND` or `QUEUE_NOT_FOUND` if there is no such job.
+    /// A [`CallError`]. Its reason is `LEASE_LOST`, `ITEM_NOT_FOUND` or `QUEUE_NOT_FOUND` if there is no such job. Its code is
+    /// `PERMISSION_DENIED` if the caller has neither `read` nor `work` on the queue of a child whose result is on the page.
     pub async fn list_results(
         &self,
         of: ResultsOf<'_>,

@@ -13,7 +13,7 @@ pub struct NewSchedule(proto::Schedule);
 
 impl NewSchedule {
     /// Sends `job` at the times of `cron`: minute, hour, day of month, month and day of week, such as `30 2 * * MON-FRI`.
-    /// Once all replicas run 0.6.0, it can also be an interval of 1 s to 366 days, such as `@every 10s` or `@every 1h30m`.
+    /// It can also be an interval of 1 s to 366 days, such as `@every 10s`, `@every 1h30m` or `@every 300d`.
     /// The job has up to 32 KiB, and neither a delay nor a due time.
     pub fn new(cron: impl Into<String>, job: impl Into<NewJob>) -> Self {
         Self(proto::Schedule { cron: cron.into(), item: Some(job.into().0), ..Default::default() })

@@ -1,11 +1,8 @@
-//! A queue's settings and policy, in types that can grow: see `jobs.rs`.
+//! A queue's settings and policy.
 
 use std::collections::BTreeMap;
-use std::mem::take;
-use std::ops::Deref;
 use std::time::Duration;
 
-use super::types::{Queue, QueueSettings};
 use super::{Overrides, duration, given};
 use crate::model::operation::work::limits::DEFAULT_ATTEMPTS;
 use crate::net::proto;
@@ -62,14 +59,14 @@ impl QueueUpdate {
     }
 
     /// The same for any period, in whole seconds from 1 s to 366 days: no span of that length has more hand-outs. It replaces
-    /// [`Self::max_per_hour`], and needs replicas of release 0.4.0 or later.
+    /// [`Self::max_per_hour`].
     #[must_use]
     pub fn rate(self, count: u32, period: Duration) -> Self {
         self.rate_with_burst(count, period, 0)
     }
 
     /// As [`Self::rate`], but after enough idle time, `burst` deliveries can follow each other at once: up to `count`, or 0 to
-    /// spread all evenly. A burst needs replicas of release 0.6.0 or later.
+    /// spread all evenly.
     #[must_use]
     pub fn rate_with_burst(self, count: u32, period: Duration, burst: u32) -> Self {
         let rate = proto::Rate { count, period: Some(duration(period)), burst };
@@ -77,7 +74,7 @@ impl QueueUpdate {
     }
 
     /// The same limit as [`Self::rate`], for each group; a count of 0 for no limit. Jobs without a group are exempt. A change
-    /// starts each group's count again. It needs replicas of release 0.5.0 or later.
+    /// starts each group's count again.
     #[must_use]
     pub fn rate_per_group(self, count: u32, period: Duration) -> Self {
         self.rate_per_group_with_burst(count, period, 0)
@@ -128,23 +125,21 @@ impl QueueUpdate {
     }
 
     /// Items are removed this long after their push, in any state: up to 366 days. With zero, the default, they stay. It also
-    /// applies to items that already wait, and needs replicas of release 0.4.0 or later.
+    /// applies to items that already wait.
     #[must_use]
     pub fn max_age(self, time: Duration) -> Self {
         self.policy(|policy| policy.max_age = Some(duration(time)))
     }
 
     /// The queue is deleted once no worker has used it for this long, and no item is leased: up to 366 days. With zero,
-    /// the default, it stays. A receive that waits counts, and each update starts the time again. It needs replicas of
-    /// release 0.4.0 or later.
+    /// the default, it stays. A receive that waits counts, and each update starts the time again.
     #[must_use]
     pub fn max_idle(self, time: Duration) -> Self {
         self.policy(|policy| policy.max_idle = Some(duration(time)))
     }
 
     /// A key is taken for this long after its push, whatever becomes of the job, and no longer: up to 366 days. Zero, the
-    /// default, turns it off. [`Self::keep_keys`] has no effect meanwhile. It needs replicas of release 0.4.0 or later, as
-    /// do the methods below.
+    /// default, turns it off. [`Self::keep_keys`] has no effect meanwhile.
     #[must_use]
     pub fn key_window(self, time: Duration) -> Self {
         self.policy(|policy| policy.key_window = Some(duration(time)))
@@ -157,8 +152,7 @@ impl QueueUpdate {
         self.policy(|policy| policy.dead_queue = Some(name.into()))
     }
 
-    /// Whether a job that wakes from a wait is exempt from [`Self::rate_per_group`]. It needs replicas of release 0.6.0 or
-    /// later, as do the next five methods.
+    /// Whether a job that wakes from a wait is exempt from [`Self::rate_per_group`].
     #[must_use]
     pub fn exempt_wakes(self, exempt: bool) -> Self {
         self.policy(|policy| policy.exempt_wakes = Some(exempt))
@@ -227,13 +221,6 @@ impl QueueUpdate {
     fn policy(mut self, change: impl FnOnce(&mut proto::Policy)) -> Self {
         change(self.0.policy.get_or_insert_default());
         self
-    }
-}
-
-impl From<QueueSettings> for QueueUpdate {
-    fn from(QueueSettings { paused, lease, max_attempts }: QueueSettings) -> Self {
-        let lease_duration = lease.map(duration);
-        Self(proto::SetQueueRequest { paused, lease_duration, max_attempts, ..Default::default() })
     }
 }
 
@@ -316,11 +303,28 @@ impl From<proto::Policy> for Policy {
     }
 }
 
-/// A queue's settings and counts. It derefs to [`Queue`], so `info.name` and `info.ready` work.
+/// A queue's settings and counts.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct QueueInfo {
-    queue: Queue,
-    policy: Option<Policy>,
+    /// Its name.
+    pub name: String,
+    /// Its id, for calls such as [`Client::push`](crate::Client::push).
+    pub id: i64,
+    /// Whether it hands out nothing.
+    pub paused: bool,
+    /// The lease of a receive that names none.
+    pub lease: Duration,
+    /// After how many failed attempts a job is dead; 0 for never.
+    pub max_attempts: u32,
+    /// How many jobs wait for a worker.
+    pub ready: u64,
+    /// How many jobs a worker has.
+    pub leased: u64,
+    /// How many jobs wait for their due time, or for the time of their next attempt.
+    pub delayed: u64,
+    /// How many jobs failed their last attempt, or expired.
+    pub dead: u64,
+    policy: Policy,
     children: u64,
     waiting_parents: u64,
     waiting_for_signals: u64,
@@ -335,14 +339,14 @@ pub struct QueueInfo {
 }
 
 impl QueueInfo {
-    /// Its policy. None if a replica of release 0.2.0 answered.
-    pub fn policy(&self) -> Option<Policy> {
+    /// Its policy.
+    pub fn policy(&self) -> Policy {
         self.policy
     }
 
-    /// The bytes of the bodies and headers of its items, in all states. None if a replica of release 0.2.0 answered.
-    pub fn bytes(&self) -> Option<u64> {
-        self.policy.and(Some(self.bytes))
+    /// The bytes of the bodies and headers of its items, in all states.
+    pub fn bytes(&self) -> u64 {
+        self.bytes
     }
 
     /// How many of its jobs, in all states, are children of other jobs.
@@ -370,7 +374,7 @@ impl QueueInfo {
         &self.task_attempts
     }
 
-    /// Whether nobody has set its `max_attempts`, so that those of a task can exceed them. False before release 0.6.0.
+    /// Whether nobody has set its `max_attempts`, so that those of a task can exceed them.
     pub fn has_default_attempts(&self) -> bool {
         self.has_default_attempts
     }
@@ -393,37 +397,29 @@ impl QueueInfo {
 }
 
 impl From<proto::Queue> for QueueInfo {
-    fn from(mut queue: proto::Queue) -> Self {
-        let dead_queue = queue.policy.as_mut().and_then(|it| given(it.dead_queue.take()?));
-        let policy = queue.policy.take().map(Policy::from);
-        let annotations = take(&mut queue.annotations).into_iter().collect();
+    fn from(queue: proto::Queue) -> Self {
+        let mut policy = queue.policy.unwrap_or_default();
         Self {
-            policy,
+            name: queue.name,
+            id: queue.queue_id,
+            paused: queue.paused,
+            lease: queue.lease_duration.and_then(proto::length).unwrap_or_default(),
+            max_attempts: queue.max_attempts,
+            ready: queue.ready,
+            leased: queue.leased,
+            delayed: queue.delayed,
+            dead: queue.dead,
+            dead_queue: policy.dead_queue.take().and_then(given),
+            policy: policy.into(),
             bytes: queue.bytes,
             children: queue.children,
             waiting_parents: queue.waiting_parents,
             waiting_for_signals: queue.waiting_for_signals,
-            on_failure: take(&mut queue.on_failure),
-            task_attempts: take(&mut queue.task_attempts).into_iter().collect(),
+            on_failure: queue.on_failure,
+            task_attempts: queue.task_attempts.into_iter().collect(),
             has_default_attempts: queue.default_attempts,
-            overrides: queue.overrides.take().map(|it| Box::new(it.into())),
-            dead_queue,
-            annotations,
-            queue: queue.into(),
+            overrides: queue.overrides.map(|it| Box::new(it.into())),
+            annotations: queue.annotations.into_iter().collect(),
         }
-    }
-}
-
-impl From<QueueInfo> for Queue {
-    fn from(info: QueueInfo) -> Self {
-        info.queue
-    }
-}
-
-impl Deref for QueueInfo {
-    type Target = Queue;
-
-    fn deref(&self) -> &Queue {
-        &self.queue
     }
 }

@@ -1,4 +1,4 @@
-//! Signals: named values for one job, and its waits for them. Replicas before 0.6.0 refuse them with `METHOD_UNKNOWN`.
+//! Signals: named values for one job, and its waits for them.
 
 use std::time::SystemTime;
 
@@ -108,8 +108,7 @@ impl Client {
     ///
     /// # Errors
     /// A [`CallError`]. Its reason is `QUEUE_NOT_FOUND`, `ITEM_NOT_FOUND`, `KEY_AMBIGUOUS` or `JOB_DEAD` if there is no such
-    /// job, and `SIGNALS_FULL` if the job has 32 unread signals, or 32 KiB of them. Until all replicas run 0.6.0, it is
-    /// `METHOD_UNKNOWN` or `UPGRADE_UNDER_WAY`.
+    /// job, and `SIGNALS_FULL` if the job has 32 unread signals, or 32 KiB of them.
     pub async fn send_signal<'a>(
         &self,
         queue: &str,

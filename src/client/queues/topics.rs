@@ -1,4 +1,4 @@
-//! Topics: one call puts jobs into every queue that subscribes. Replicas before 0.4.0 refuse these calls with `METHOD_UNKNOWN`.
+//! Topics: one call puts jobs into every queue that subscribes.
 
 use super::{NewJob, Page, page};
 use crate::client::{Answered, CallError, Client, Named};

@@ -53,8 +53,8 @@ impl Client {
     /// queues of the flow.
     ///
     /// # Errors
-    /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` or `ITEM_NOT_FOUND` if there is no such job. Until all replicas run
-    /// 0.6.0, it is `METHOD_UNKNOWN` or `UPGRADE_UNDER_WAY`. What earlier steps did stays, and another call continues the work.
+    /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` or `ITEM_NOT_FOUND` if there is no such job.
+    /// What earlier steps did stays, and another call continues the work.
     pub async fn change_flow<'a>(
         &self,
         queue: &str,
@@ -86,10 +86,9 @@ impl Client {
     }
 
     /// [Cancels](FlowAction::Cancel) the flows of these jobs, as [`Self::change_flow`] does. It skips ids that no job has.
-    /// It also works with replicas of 0.5.0, more slowly; the caller then needs `read` too.
     ///
     /// # Errors
-    /// As [`Self::change_jobs`]. Another call continues the work.
+    /// As [`Self::change_flow`].
     pub async fn cancel_with_children(
         &self,
         queue: &str,
@@ -102,7 +101,7 @@ impl Client {
     /// The same for a [retry](FlowAction::Retry). So each parent waits for its children again.
     ///
     /// # Errors
-    /// As [`Self::change_jobs`]. Another call continues the work.
+    /// As [`Self::change_flow`].
     pub async fn retry_with_children(
         &self,
         queue: &str,
@@ -121,28 +120,13 @@ impl Client {
         mut progress: impl FnMut(FlowChange),
     ) -> Result<FlowChange, CallError> {
         // No job has the id 0, which stands for a skipped one.
-        let ids = Vec::from_iter(BTreeSet::from_iter(ids.iter().copied().filter(|id| *id > 0)));
+        let ids = BTreeSet::from_iter(ids.iter().copied().filter(|id| *id > 0));
         let mut counts = FlowChange::default();
-        for (at, &id) in ids.iter().enumerate() {
-            let mut note = |more| progress(counts + more);
-            let error = match self.change_flow(queue, id, action, &mut note).await {
-                Ok(more) => {
-                    counts = counts + more;
-                    continue;
-                }
-                Err(error) if error.reason() == "ITEM_NOT_FOUND" => continue,
-                Err(error) => error,
-            };
-            let is_old =
-                error.failure().is_unknown_method() || error.reason() == "UPGRADE_UNDER_WAY";
-            let rest = match action {
-                FlowAction::Cancel if is_old => {
-                    self.walk_to_cancel(queue, &ids[at..], note).await?
-                }
-                FlowAction::Retry if is_old => self.walk_to_retry(queue, &ids[at..], note).await?,
-                _ => return Err(error),
-            };
-            return Ok(counts + rest);
+        for id in ids {
+            match self.change_flow(queue, id, action, |more| progress(counts + more)).await {
+                Err(error) if error.reason() == "ITEM_NOT_FOUND" => {}
+                more => counts = counts + more?,
+            }
         }
         Ok(counts)
     }

@@ -1,68 +1,18 @@
-//! Cancels or retries flows where `ChangeFlow` cannot: at replicas of 0.5.0, or only their failed parts. Each level is a search.
+//! Retries only the failed parts of flows, which `ChangeFlow` cannot. Each level is a search.
 
 use std::collections::BTreeSet;
 
-use super::ItemState::{Dead, Delayed, Leased, Ready};
 use super::{Change, Children, Filter, FlowChange, Job, JobId, Selection};
 use crate::client::{CallError, Client};
 
 const PAGE: u32 = 1_000;
 /// Each search for one parent's children walks the whole queue. For more parents than this, one listing is cheaper.
 const FEW: usize = 16;
-/// How often a search must miss live children before they count as out of reach. A sibling can arrive in a queue that the search
-/// has passed.
-const MISSES: u32 = 5;
 
 /// Jobs at the same depth.
 type Level = BTreeSet<JobId>;
 
 impl Client {
-    /// Cancels jobs, then their children, and so on downwards. That includes children which start meanwhile.
-    pub(super) async fn walk_to_cancel(
-        &self,
-        queue: &str,
-        ids: &[u64],
-        mut progress: impl FnMut(FlowChange),
-    ) -> Result<FlowChange, CallError> {
-        let (named, mut counts) = (ids.iter().copied().collect(), FlowChange::default());
-        counts.jobs = self.change_jobs(queue, Change::Cancel, &named, drop).await?;
-        progress(counts);
-        let live = Filter::default().state(Ready).state(Leased).state(Delayed);
-        let mut parents: Level = jobs_in(queue, &named).collect();
-        while !parents.is_empty() {
-            let mut misses = 0;
-            loop {
-                let found = self.children_of(&parents, &live).await?;
-                self.change_found(Change::Cancel, &found, &mut counts, &mut progress).await?;
-                // Only the parents' counts are exact.
-                let left =
-                    if found.is_empty() { self.sum_of(&parents).await?.live } else { continue };
-                misses += 1;
-                if left == 0 || misses == MISSES {
-                    counts.unreached += left;
-                    break;
-                }
-            }
-            // These are dead now, so none of them becomes a parent later.
-            parents = self.parents_below(&parents).await?;
-        }
-        Ok(counts)
-    }
-
-    /// Retries the dead descendants of jobs, the deepest first, and then those jobs if they are dead.
-    pub(super) async fn walk_to_retry(
-        &self,
-        queue: &str,
-        ids: &[u64],
-        progress: impl FnMut(FlowChange),
-    ) -> Result<FlowChange, CallError> {
-        let (named, dead) = (ids.iter().copied().collect(), Filter::default().state(Dead));
-        // No replica of 0.5.0 skips a job for its key, so no parent is left out.
-        let (mut counts, _) = self.retry_descendants(queue, &named, &dead, progress).await?;
-        counts.jobs = self.change_jobs(queue, Change::Retry, &named, drop).await?;
-        Ok(counts)
-    }
-
     /// Retries the descendants of jobs that match `dead`, the deepest first. Other dead ones count as unreached.
     /// Also gives those of `jobs` that would only die again, because a descendant stays dead for its key.
     pub(crate) async fn retry_descendants(
@@ -90,7 +40,7 @@ impl Client {
                     &doomed.iter().filter(|it| it.queue == *queue).map(|it| it.id).collect(),
                 );
             }
-            self.change_found(Change::Retry, &found, &mut counts, &mut progress).await?;
+            self.retry_found(&found, &mut counts, &mut progress).await?;
             doomed.clear();
             if self.skipped_retries() > skipped_before {
                 for (queue, _) in &found {
@@ -117,9 +67,8 @@ impl Client {
         }
     }
 
-    async fn change_found(
+    async fn retry_found(
         &self,
-        change: Change,
         found: &[(String, Selection)],
         counts: &mut FlowChange,
         progress: &mut impl FnMut(FlowChange),
@@ -130,7 +79,7 @@ impl Client {
                 counts.descendants = before + changed;
                 progress(*counts);
             };
-            self.change_jobs(queue, change, jobs, note).await?;
+            self.change_jobs(queue, Change::Retry, jobs, note).await?;
         }
         Ok(())
     }
@@ -198,7 +147,7 @@ impl Client {
         }
     }
 
-    /// The children of all these jobs that are not done.
+    /// The children of all these jobs that have failed.
     async fn sum_of(&self, parents: &Level) -> Result<Children, CallError> {
         let mut sum = Children::default();
         for JobId { queue, id } in parents {
@@ -206,7 +155,6 @@ impl Client {
                 Err(error) if error.reason() == "ITEM_NOT_FOUND" => continue,
                 job => job?.answer.children().unwrap_or_default(),
             };
-            sum.live += children.live;
             sum.dead += children.dead;
             sum.removed += children.removed;
             sum.skipped += children.skipped;

@@ -204,7 +204,7 @@ fn any_unknown(failures: &[(Location, Failure)]) -> bool {
 }
 
 /// A failure whose outcome is that of all tries.
-fn in_all(failure: Failure, maybe_executed: bool) -> Failure {
+pub(super) fn in_all(failure: Failure, maybe_executed: bool) -> Failure {
     if maybe_executed { failure.after_unknown() } else { failure }
 }
 

@@ -28,7 +28,7 @@ impl Book {
             assert_eq!(endpoint.as_str(), "queue:7001");
             book.lock().unwrap().clone().ok_or_else(|| io::Error::other("no such name"))
         };
-        let options = ClientOptions::default().timeout(timeout);
+        let options = ClientOptions::default().without_release_check().timeout(timeout);
         Client::resolving([name()], options, Arc::new(resolve))
     }
 }

@@ -13,7 +13,10 @@ const SIZE: IntegerOp = IntegerOp::Size { queue: 1 };
 const LOST: Behaviour = Behaviour::Unavailable { outcome: "unknown" };
 
 fn client<const N: usize>(endpoints: [&Endpoint; N], timeout: Duration) -> Client {
-    Client::new(endpoints.map(Clone::clone), ClientOptions::default().timeout(timeout))
+    Client::new(
+        endpoints.map(Clone::clone),
+        ClientOptions::default().without_release_check().timeout(timeout),
+    )
 }
 
 /// Queues with one queue, which some client created with its request number 1.
@@ -74,7 +77,7 @@ async fn every_action_gets_its_answer_and_its_sequence() {
 async fn typed_calls_have_typed_answers_and_errors() {
     let queues = Queues::default();
     let replica = TestReplica::start(&queues, Behaviour::Serve).await;
-    let options = ClientOptions::default().name("me", 4);
+    let options = ClientOptions::default().without_release_check().name("me", 4);
     let client = Client::new([replica.endpoint.clone()], options);
     assert_eq!(client.id(7).await.unwrap().answer, None);
     let queue = client.create(7).await.unwrap().answer;
@@ -274,7 +277,7 @@ async fn what_was_never_tried_before_is_sent_under_a_new_name_when_the_old_one_i
 
     // A name that the caller chose never changes, and the caller gets the error.
     let forgets = TestReplica::start(&queues, refuse).await;
-    let options = ClientOptions::default().name("me", 9);
+    let options = ClientOptions::default().without_release_check().name("me", 9);
     let client = Client::new([forgets.endpoint.clone()], options);
     let error = client.push(1, 7).await.unwrap_err();
     assert_eq!((error.reason(), error.outcome()), ("REQUEST_FORGOTTEN", Outcome::Unknown));

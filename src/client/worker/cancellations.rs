@@ -14,9 +14,8 @@ use crate::net::proto::{CheckLeasesRequest, CheckLeasesResponse};
 
 /// A job is watched once it has run this long. So quick jobs cost no call.
 const AFTER: Duration = Duration::from_millis(500);
-/// How often the cluster is asked, for all jobs of a worker together; and how often one that is too old for that.
+/// How often the cluster is asked, for all jobs of a worker together.
 const EVERY: Duration = Duration::from_secs(1);
-const IF_TOO_OLD: Duration = Duration::from_secs(60);
 
 /// The jobs of a worker that are watched, by lease. Cheap to clone.
 #[derive(Clone)]
@@ -49,19 +48,13 @@ impl Cancellations {
             self.watched().retain(|_, job| !job.is_closed());
             let leases: Vec<u64> = self.watched().keys().copied().collect();
             for leases in leases.chunks(MAX_IDS) {
-                match self.ask(leases).await {
-                    Ok(CheckLeasesResponse { cancelled, lost }) => {
-                        for lease in cancelled.iter().chain(&lost) {
-                            if let Some(job) = self.watched().remove(lease) {
-                                job.send(cancelled.contains(lease)).unwrap_or_default();
-                            }
-                        }
+                let Ok(CheckLeasesResponse { cancelled, lost }) = self.ask(leases).await else {
+                    break;
+                };
+                for lease in cancelled.iter().chain(&lost) {
+                    if let Some(job) = self.watched().remove(lease) {
+                        job.send(cancelled.contains(lease)).unwrap_or_default();
                     }
-                    Err(error) if error.failure().is_unknown_method() => {
-                        sleep(IF_TOO_OLD).await;
-                        break;
-                    }
-                    Err(_) => break,
                 }
             }
         }

@@ -12,7 +12,7 @@ use super::pace::Turn;
 use super::results::Committer;
 use super::saver::{Saver, Stop, WAIT_FOR_SPACE, Wait, is_full, lacks_other_right};
 use super::{FIRST_PAUSE, PAUSE, Trouble, Worker};
-use crate::client::{CallError, Commit, Item, Job, Outcome, Release};
+use crate::client::{CallError, Commit, Job, Outcome, Release};
 
 /// How long an ack relies on its receive. A replica can hold receives back, or refuse them, while it still takes acks.
 const ACK_BY_RECEIVE_WITHIN: Duration = Duration::from_millis(500);
@@ -27,11 +27,7 @@ pub(super) enum Ending {
 
 impl Worker {
     /// Acks an item. The same call gives the next one if it is ready, with the beginning of its lease.
-    pub(super) async fn ack_and_receive(
-        &self,
-        turn: Turn<'_>,
-        item: &Item,
-    ) -> Option<(Job, Asked)> {
+    pub(super) async fn ack_and_receive(&self, turn: Turn<'_>, item: &Job) -> Option<(Job, Asked)> {
         let asked = Asked::now();
         let mut receiving =
             pin!(self.receive(turn, self.options(1).acks([item.lease]).wait(Duration::ZERO)));

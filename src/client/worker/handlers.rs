@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use super::saver::{is_full, needs_upgrade};
+use super::saver::is_full;
 use super::{PAUSE, Trouble, Worker};
 use crate::client::{CallError, Job, Release};
-use crate::net::proto::{GetQueueRequest, Queue, SetQueueRequest};
+use crate::net::proto::{GetQueueRequest, SetQueueRequest};
 
 /// The longest pause before a refused declaration is tried again.
 const LONGEST_PAUSE: Duration = Duration::from_secs(30);
@@ -45,8 +45,7 @@ impl Worker {
     async fn refusal_of(&self, queue: &str) -> Option<String> {
         loop {
             match self.declare_in(queue).await {
-                Ok(true) => return None,
-                Ok(false) => return Some("finish the upgrade to 0.6.0".to_owned()),
+                Ok(()) => return None,
                 Err(error) if is_outage(&error) => self.tell(Trouble::Failed(&error)),
                 Err(error) => return Some(format!("{} ({})", error.message(), error.reason())),
             }
@@ -54,18 +53,17 @@ impl Worker {
         }
     }
 
-    /// Whether the queue lists them all now. If it did before, that needs no permission to change it.
-    async fn declare_in(&self, queue: &str) -> Result<bool, CallError> {
-        let has_all = |queue: Option<Queue>| {
-            queue.is_some_and(|it| self.handled.iter().all(|task| it.on_failure.contains(task)))
-        };
+    /// If the queue lists them all already, this needs no permission to change it.
+    async fn declare_in(&self, queue: &str) -> Result<(), CallError> {
         let present = self.client.call(GetQueueRequest { queue: queue.to_owned() }).await;
-        if present.typed(Some).is_ok_and(|it| has_all(it.answer.queue)) {
-            return Ok(true);
+        if let Ok(Some(present)) = present.result.map(|it| it.answer.queue)
+            && self.handled.iter().all(|task| present.on_failure.contains(task))
+        {
+            return Ok(());
         }
         let on_failure = self.handled.iter().map(|task| (task.clone(), true)).collect();
         let request = SetQueueRequest { queue: queue.to_owned(), on_failure, ..Default::default() };
-        Ok(has_all(self.client.call(request).await.typed(Some)?.answer.queue))
+        self.client.call(request).await.typed(Some).map(drop)
     }
 
     /// Any sender can name a handler's task, but only the cluster can set the failure.
@@ -80,8 +78,6 @@ impl Worker {
 }
 
 fn is_outage(error: &CallError) -> bool {
-    error.is_temporary()
-        && !error.failure().is_misconfigured
-        && !is_full(error)
-        && !needs_upgrade(error)
+    let failure = error.failure();
+    error.is_outage() && !failure.is_denial() && !failure.is_misconfigured && !is_full(error)
 }

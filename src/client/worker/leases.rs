@@ -6,7 +6,7 @@ use std::time::{Duration, SystemTime};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{PAUSE, Trouble, Worker};
-use crate::client::{CallError, Item, Job, Outcome, Release};
+use crate::client::{CallError, Job, Outcome, Release};
 
 /// The shortest lease that there can be.
 const SHORTEST_LEASE: Duration = Duration::from_secs(1);
@@ -29,7 +29,7 @@ impl Asked {
     }
 
     /// Whether an item that this call brought has enough of its lease left to start its job.
-    pub(super) fn is_fresh(self, item: &Item) -> bool {
+    pub(super) fn is_fresh(self, item: &Job) -> bool {
         self.longest_age() < item.time_left / 3
     }
 
@@ -47,7 +47,7 @@ pub(super) enum Unkept {
 
 impl Worker {
     /// How long a renewal of the item's lease lasts at least.
-    pub(crate) fn lease_of(&self, item: &Item) -> Duration {
+    pub(crate) fn lease_of(&self, item: &Job) -> Duration {
         self.lease.unwrap_or(item.time_left).max(SHORTEST_LEASE)
     }
 
@@ -110,7 +110,7 @@ impl Worker {
     }
 
     /// Renews an item's lease until its job must stop.
-    pub(super) async fn keep(&self, item: &Item, mut since: Asked) -> Unkept {
+    pub(super) async fn keep(&self, item: &Job, mut since: Asked) -> Unkept {
         // One third passes before a renewal, one is for its tries, and one is left to stop the job.
         let third = self.lease_of(item) / 3;
         loop {
@@ -132,7 +132,7 @@ impl Worker {
     }
 
     /// Tries until a replica answers. None if the lease is lost.
-    async fn renew(&self, item: &Item, pause: Duration) -> Option<Asked> {
+    async fn renew(&self, item: &Job, pause: Duration) -> Option<Asked> {
         loop {
             let asked = Asked::now();
             match self.client.renew(&[item.lease], None).await {
@@ -145,7 +145,7 @@ impl Worker {
 
     /// Acks an item, however long no replica can be reached: finished work should not be repeated. Gives
     /// whether the lease no longer counted, as far as that is certain.
-    pub(super) async fn settle(&self, item: &Item) -> bool {
+    pub(super) async fn settle(&self, item: &Job) -> bool {
         let mut maybe_done = false;
         loop {
             match self.client.ack(&[item.lease]).await {

@@ -40,7 +40,7 @@ pub(crate) use self::results::LABEL;
 use self::results::{Child, Committer};
 use self::saver::Stop;
 pub use self::trouble::Trouble;
-use super::{CallError, Client, Commit, Item, Job, Receive, ReceiveOptions, Received, Release};
+use super::{CallError, Client, Commit, Job, ReceiveOptions, Received, Release};
 use crate::net::tasks::erased;
 
 /// The most items of one receive.
@@ -59,6 +59,7 @@ const WARN_AFTER: Duration = Duration::from_secs(300);
 /// Each item is done at least once: acked if its job ends well, given back if it fails or panics. While a job runs, its
 /// lease is renewed. If the job is cancelled or removed, or another worker has got it after an outage, it is
 /// dropped within about 2 s. The worker outlives outages of the cluster.
+/// It also waits for a cluster that has not finished its upgrade to this library's release.
 /// It starts no job whose lease has ended, and runs a [suspect](Job::is_suspect) alone.
 ///
 /// The job history gets the [traceback](Release::traceback) of each failed attempt. To learn the place of a panic, the first job
@@ -68,9 +69,9 @@ const WARN_AFTER: Duration = Duration::from_secs(300);
 ///
 /// ```no_run
 /// # async fn run(client: ftqueue::Client) -> Result<(), Box<dyn std::error::Error>> {
-/// use ftqueue::{Item, Release, Worker};
+/// use ftqueue::{Job, Release, Worker};
 ///
-/// async fn deliver(mail: Item) -> Result<(), Release> {
+/// async fn deliver(mail: Job) -> Result<(), Release> {
 ///     let text = String::from_utf8(mail.body)?;
 ///     println!("{text}");
 ///     Ok(())
@@ -78,7 +79,7 @@ const WARN_AFTER: Duration = Duration::from_secs(300);
 ///
 /// let worker = Worker::new(client, ["mail"]).parallel(4);
 /// // Until Ctrl-C; then what runs is finished.
-/// worker.run(deliver, async { drop(tokio::signal::ctrl_c().await) }).await?;
+/// worker.run_jobs(deliver, async { drop(tokio::signal::ctrl_c().await) }).await?;
 /// # Ok(())
 /// # }
 /// ```
@@ -95,20 +96,9 @@ pub struct Worker {
     time_limit: Option<Duration>,
     max_backoff: Duration,
     stop_unrenewed: bool,
-    defaults: Defaults,
     tell: Option<Tell>,
     is_forced: watch::Sender<bool>,
     held: Arc<Held>,
-}
-
-/// The release whose behaviour a [`Worker`] follows where releases differ.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-#[non_exhaustive]
-pub enum Defaults {
-    /// A child that is skipped for its key has failed. A join that allows failures keeps its first outcome.
-    V0_5,
-    /// A child that is skipped for its key is no failure. A retry of failed children judges their join again.
-    V0_6,
 }
 
 type Tell = Arc<dyn Fn(Trouble<'_>) + Send + Sync>;
@@ -128,17 +118,10 @@ impl Worker {
             time_limit: None,
             max_backoff: Duration::ZERO,
             stop_unrenewed: false,
-            defaults: Defaults::V0_5,
             tell: None,
             is_forced: watch::Sender::new(false),
             held: Arc::default(),
         }
-    }
-
-    /// Give each new worker [`Defaults::V0_6`]. Without it, a worker behaves as in 0.5.0. You can change it while flows run.
-    #[must_use]
-    pub fn defaults(self, defaults: Defaults) -> Self {
-        Self { defaults, ..self }
     }
 
     /// The name that operators see on this worker's jobs: up to 100 bytes. The default is `host:pid`.
@@ -211,8 +194,8 @@ impl Worker {
 
     /// Stops this worker and its clones for good, without finishing the running jobs: call it at a second Ctrl-C.
     ///
-    /// [`Self::run`] drops the jobs, gives them back at no cost of an attempt, and returns once the cluster has them. But the
-    /// attempt has failed if the queue allows only one, or if the replica is older than 0.5.0. What a job has spawned goes on,
+    /// [`Self::run_jobs`] drops the jobs, gives them back at no cost of an attempt, and returns once the cluster has them. But the
+    /// attempt has failed if the queue allows only one. What a job has spawned goes on,
     /// unless dropping the job ends it.
     pub fn force_stop(&self) {
         self.is_forced.send_replace(true);
@@ -225,22 +208,6 @@ impl Worker {
     /// When the replicas refuse to hand out anything, as for a queue's name that is too long. Also when the first calls cannot
     /// connect or are denied, because of the client's token, permissions or TLS settings. Once a replica has answered, the worker
     /// waits for these to be corrected.
-    pub async fn run<Start, Running>(
-        &self,
-        job: Start,
-        stop: impl Future<Output = ()>,
-    ) -> Result<(), CallError>
-    where
-        Start: Fn(Item) -> Running,
-        Running: Future<Output = Result<(), Release>> + Send + 'static,
-    {
-        self.run_jobs(move |received| job(received.into()), stop).await
-    }
-
-    /// As [`Self::run`], with [`Job`]s. Unlike [`Item`], that type can gain fields in later releases.
-    ///
-    /// # Errors
-    /// As [`Self::run`].
     pub async fn run_jobs<Start, Running>(
         &self,
         job: Start,
@@ -277,7 +244,7 @@ impl Worker {
     /// ```
     ///
     /// # Errors
-    /// As [`Self::run`].
+    /// As [`Self::run_jobs`].
     pub async fn run_stage<Start, Running>(
         &self,
         job: Start,
@@ -308,7 +275,7 @@ impl Worker {
     /// gets the return value as JSON. The other methods give it `null`.
     ///
     /// # Errors
-    /// As [`Self::run`].
+    /// As [`Self::run_jobs`].
     pub async fn run_flows<Start, Running, T>(
         &self,
         job: Start,
@@ -458,8 +425,8 @@ impl Worker {
     /// How to receive so many items at most.
     fn options(&self, most: usize) -> ReceiveOptions {
         let max_items = u32::try_from(most.min(MOST)).unwrap_or(1);
-        let options = Receive { max_items, lease: self.lease, ..Receive::default() };
-        ReceiveOptions::from(options).worker(&self.name)
+        let options = ReceiveOptions::default().max_items(max_items).worker(&self.name);
+        self.lease.into_iter().fold(options, ReceiveOptions::lease)
     }
 
     async fn receive(
@@ -551,7 +518,6 @@ impl fmt::Debug for Worker {
             time_limit,
             max_backoff,
             stop_unrenewed,
-            defaults,
             tell: _,
             is_forced: _,
             held: _,
@@ -567,7 +533,6 @@ impl fmt::Debug for Worker {
             .field("time_limit", time_limit)
             .field("max_backoff", max_backoff)
             .field("stop_unrenewed", stop_unrenewed)
-            .field("defaults", defaults)
             .finish_non_exhaustive()
     }
 }

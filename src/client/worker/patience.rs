@@ -13,6 +13,7 @@ const PATIENCE: Duration = Duration::from_secs(86_400);
 const OLDEST_FLOW: Duration = Duration::from_secs(600);
 /// How long a signal waits for a worker that can read it.
 const LONGEST_FOR_SIGNAL: Duration = Duration::from_secs(3_600);
+const LONGEST_OFFER: Duration = Duration::from_secs(60);
 const LONGEST_FOR_SPACE: Duration = Duration::from_secs(10);
 /// Refused parents take at most one part in so many of a worker's time.
 const PARTS: u32 = 5;
@@ -59,7 +60,12 @@ impl Returns {
 /// None if its attempts must count by now.
 pub(super) fn next_offer(since: Option<SystemTime>) -> Option<Duration> {
     let age = since?.elapsed().unwrap_or_default();
-    (age < PATIENCE).then(|| Duration::from_secs((age.as_secs() / 10).clamp(1, 60)))
+    (age < PATIENCE).then(|| Duration::from_secs((age.as_secs() / 10).max(1)).min(LONGEST_OFFER))
+}
+
+/// A parent waits for a permission without a limit.
+pub(super) fn next_try_for_permission(since: Option<SystemTime>) -> Duration {
+    next_offer(since).unwrap_or(LONGEST_OFFER)
 }
 
 /// None if a signal that does not fit must be dropped by now.

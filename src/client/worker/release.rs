@@ -8,19 +8,17 @@ use tokio::time::sleep;
 use super::attempt::Attempt;
 use super::patience::OTHER_CODE;
 use super::{PAUSE, Trouble, Worker};
-use crate::client::{Item, Job, Release};
+use crate::client::{Job, Release};
 use crate::model::operation::work::limits::{MAX_AHEAD, MAX_ERROR};
-
-/// The longest delay that release 0.4.0 knows.
-const LONGEST_OF_OLDER: Duration = Duration::from_secs(12 * 3_600);
 
 impl Worker {
     /// Reports how a job has ended and gives it back, however long no replica can be reached.
     pub(super) async fn release(&self, job: &Job, release: Release, attempt: &Attempt) {
-        let first = attempt
-            .is_first_again
-            .load(Ordering::Relaxed)
-            .then(|| Item { attempts: 1, ..job.item.clone() });
+        let first = attempt.is_first_again.load(Ordering::Relaxed).then(|| {
+            let mut first = job.clone();
+            first.attempts = 1;
+            first
+        });
         let item = first.as_ref().unwrap_or(job);
         let (traceback, mut release) = (traceback_of(&release), within_limit(release));
         if release.not_begun || release.untried && release.error.starts_with(OTHER_CODE) {
@@ -41,13 +39,6 @@ impl Worker {
             self.tell(Trouble::Postponed { item, why, delay: release.delay.unwrap_or_default() });
         }
         while let Err(error) = self.client.release(&[item.lease], release.clone()).await {
-            if release.delay > Some(LONGEST_OF_OLDER)
-                && ["FIELD_OUT_OF_RANGE", "UPGRADE_UNDER_WAY"].contains(&error.reason())
-            {
-                self.tell(Trouble::DelayShortened(item));
-                release.delay = Some(LONGEST_OF_OLDER);
-                continue;
-            }
             self.tell(Trouble::Failed(&error));
             if !error.is_outage() {
                 break;

@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime};
 use tokio::sync::{Mutex, watch};
 use tokio::time::{Instant, sleep};
 
-use super::patience::{first_due, next_try_for_space, pass_on};
+use super::patience::{OTHER_CODE, first_due, next_try_for_permission, next_try_for_space};
 use super::{FIRST_PAUSE, PAUSE, Trouble, Worker};
 use crate::client::{Answered, CallError, Children, Job, Release, Results, ResultsOf};
 use crate::net::proto::{Progress, SaveRequest, SaveResponse, SignalWait};
@@ -65,7 +65,6 @@ struct Sent {
     length: usize,
     /// Of the latest response.
     children: Children,
-    waits: bool,
 }
 
 impl Saver {
@@ -78,7 +77,7 @@ impl Saver {
             can_run_twice: job.can_run_twice(),
             expiry: job.expire_time(),
             lease: job.lease,
-            sent: Mutex::new(Sent { version, pending: None, length, children, waits: false }),
+            sent: Mutex::new(Sent { version, pending: None, length, children }),
             progress: watch::Sender::new(None),
         }
     }
@@ -132,17 +131,13 @@ impl Saver {
                 request.wait_for = Some(SignalWait { name, timeout, ..SignalWait::default() });
             }
         }
-        let (sent, is_new_kind) = (&mut *self.sent.lock().await, request.wait_for.is_some());
+        let sent = &mut *self.sent.lock().await;
         match self.send(sent, request, |_| {}).await {
-            Ok(_) if sent.waits || !is_new_kind => return Ok(()),
-            Ok(_) => {}
+            Ok(_) => Ok(()),
             // An earlier try can have succeeded, and the job can be running again.
-            Err(error) if error.reason() == "LEASE_LOST" => return Ok(()),
-            Err(error) if is_new_kind && needs_upgrade(&error) => {}
-            Err(error) => return Err(self.cannot_save(sent, &error)),
+            Err(error) if error.reason() == "LEASE_LOST" => Ok(()),
+            Err(error) => Err(self.cannot_save(sent, &error)),
         }
-        let why = "wait_for and sleep need 0.6.0 on all replicas: finish the upgrade";
-        Err(pass_on(self.due, Release::untried(), why.to_owned()).into())
     }
 
     async fn send(
@@ -177,7 +172,7 @@ impl Saver {
                 saved => break saved?,
             }
         };
-        (sent.pending, sent.waits) = (None, response.waits);
+        sent.pending = None;
         sent.children = response.children.unwrap_or_default().into();
         Ok(refusal)
     }
@@ -188,10 +183,8 @@ impl Saver {
             true => BRIEFLY,
             false => WAIT_FOR_SPACE,
         };
-        // An upgrade can take days, so the job does not wait for it in its slot.
-        let is_final = |error: &CallError| save.wait_for.is_some() && needs_upgrade(error);
         let call = || async { self.worker.client.call(save.clone()).await.typed(Some) };
-        self.insist(patience, is_final, call).await
+        self.insist(patience, |_| false, call).await
     }
 
     fn cannot_save(&self, sent: &Sent, error: &CallError) -> Stop {
@@ -204,9 +197,15 @@ impl Saver {
 
     pub(super) async fn results_after(&self, number: u64) -> Result<Results, Stop> {
         let list = || self.worker.client.list_results(ResultsOf::Lease(self.lease), PAGE, number);
-        self.insist(BRIEFLY, |_| false, list)
-            .await
-            .map_err(|error| cannot("read its results", &error))
+        // A grant can take days, so the job does not wait for it in its slot.
+        let is_denied = |error: &CallError| error.code() == "PERMISSION_DENIED";
+        self.insist(BRIEFLY, is_denied, list).await.map_err(|error| match is_denied(&error) {
+            true => {
+                let later = Release::untried().delay(next_try_for_permission(self.due));
+                later.because(OTHER_CODE).because(error.message()).into()
+            }
+            false => cannot("read its results", &error),
+        })
     }
 
     /// Repeats a call through an outage, and for this long while there is no space.
@@ -266,10 +265,6 @@ pub(super) fn lacks_other_right(error: &CallError) -> bool {
 
 pub(super) fn is_full(error: &CallError) -> bool {
     ["QUEUE_AT_LIMIT", "ITEMS_FULL", "QUEUES_FULL", "STORAGE_FULL"].contains(&error.reason())
-}
-
-pub(super) fn needs_upgrade(error: &CallError) -> bool {
-    error.reason() == "UPGRADE_UNDER_WAY" || error.failure().is_unknown_method()
 }
 
 /// Whether children were refused because flows hold much of the memory.

@@ -16,9 +16,8 @@ use crate::net::proto::{AddTracebacksRequest, Traceback};
 
 /// How many bytes of text can wait, and how many leases.
 const WAITING: (usize, usize) = (256 << 10, 10_000);
-/// The least time between the beginnings of two calls for a queue; and that if the cluster is too old for them.
+/// The least time between the beginnings of two calls for a queue.
 const EVERY: Duration = Duration::from_secs(1);
-const IF_TOO_OLD: Duration = Duration::from_secs(60);
 /// How long a text that was sent goes as its digest, and how many are remembered for each queue.
 const KNOWN: (Duration, usize) = (Duration::from_secs(600), 1_000);
 /// How long a worker that ends waits for the last calls.
@@ -70,13 +69,8 @@ impl Tracebacks {
             let texts = request.tracebacks.iter().filter(|it| !it.text.is_empty());
             let digests = Vec::from_iter(texts.map(|it| traceback_digest(&it.text).to_vec()));
             let name = request.queue.clone();
-            let result = client.call(request).await.result;
-            let mut waiting = self.waiting();
-            let queue = waiting.queue(&name);
-            match result {
-                Ok(answered) if answered.sequence > 0 => queue.remember(digests),
-                Err(failure) if failure.is_unknown_method() => queue.next_call += IF_TOO_OLD,
-                _ => {}
+            if client.call(request).await.result.is_ok_and(|it| it.sequence > 0) {
+                self.waiting().queue(&name).remember(digests);
             }
         }
     }

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use crate::client::{CallError, Item};
+use crate::client::{CallError, Job};
 // The client alone has no tables of Unicode.
 #[cfg(not(feature = "server"))]
 use crate::model::text::shown as shown_apart;
@@ -20,54 +20,52 @@ pub enum Trouble<'a> {
     /// A call failed. It is made again.
     Failed(&'a CallError),
     /// The item's lease no longer counts: others do this work again, or it was removed.
-    Lost(&'a Item),
+    Lost(&'a Job),
     /// The item was cancelled, and its job was dropped.
-    Cancelled(&'a Item),
+    Cancelled(&'a Job),
     /// Two thirds of the item's lease have passed without a renewal, so another worker may get the item soon. The worker
     /// keeps trying.
-    Unrenewed(&'a Item),
+    Unrenewed(&'a Job),
     /// The same with [`Worker::stop_unrenewed`](super::Worker::stop_unrenewed): the job was dropped.
-    Abandoned(&'a Item),
+    Abandoned(&'a Job),
     /// The jobs of a queue keep failing. Until one succeeds, the worker pauses this long before each item of that queue.
     Slowed(Duration),
     /// A queue has had no capacity for the item's follow-ups for over a second. The worker keeps the lease, and keeps
     /// trying.
-    Blocked(&'a Item, &'a CallError),
+    Blocked(&'a Job, &'a CallError),
     /// An attempt has failed.
     #[non_exhaustive]
     AttemptFailed {
         /// Its job.
-        item: &'a Item,
+        item: &'a Job,
         /// Why it failed.
         error: &'a str,
-        /// Whether no attempt follows. A replica before 0.5.0 does not tell the queue's limit.
+        /// Whether no attempt follows.
         is_last: bool,
     },
     /// A job that had begun goes back at no cost of an attempt: it snoozes, or the worker was stopped.
     #[non_exhaustive]
     Postponed {
         /// The job.
-        item: &'a Item,
+        item: &'a Job,
         /// Its last error.
         why: &'a str,
         /// When it can run again.
         delay: Duration,
     },
-    /// The cluster refused the job's delay, because some replicas are older than 0.5.0. The worker uses 12 h.
-    DelayShortened(&'a Item),
     /// The job is a [suspect](crate::Job::is_suspect), so the worker runs it alone.
-    Suspect(&'a Item),
+    Suspect(&'a Job),
     /// A [fold](crate::Flow::fold) of this job cannot free its results, because an earlier join needs its own in each run.
-    ResultsKept(&'a Item),
+    ResultsKept(&'a Job),
     /// The job is dead. The follow-ups of its last attempt were not sent, or calls in its error path were not made.
-    Discarded(&'a Item),
+    Discarded(&'a Job),
     /// The job has noted follow-ups, and now [waits](crate::Flow::wait_for) for a signal. They are sent only when it is done.
-    FollowUpsHeld(&'a Item),
+    FollowUpsHeld(&'a Job),
     /// The value of a signal does not fit the job's [wait](crate::Flow::wait_for), and no worker with other code has read it in time.
     #[non_exhaustive]
     SignalDropped {
         /// The job.
-        item: &'a Item,
+        item: &'a Job,
         /// Which signal, and what is wrong with it.
         why: &'a str,
     },
@@ -125,10 +123,6 @@ impl fmt::Display for Trouble<'_> {
                 about(f, "", item, &format!("can run again in {delay:?}"))?;
                 write!(f, "{}; this attempt does not count", shown(why))
             }
-            Self::DelayShortened(item) => {
-                about(f, "", item, "waits for only 12 h")?;
-                f.write_str("a longer delay needs 0.5.0 or later on all replicas")
-            }
             Self::ResultsKept(item) => {
                 about(f, "", item, "keeps all results of its fold in memory")?;
                 f.write_str("a join comes before the fold; make that a fold too")
@@ -172,10 +166,10 @@ impl fmt::Display for Trouble<'_> {
 }
 
 /// Begins a line about a job.
-fn about(f: &mut fmt::Formatter<'_>, before: &str, item: &Item, after: &str) -> fmt::Result {
+fn about(f: &mut fmt::Formatter<'_>, before: &str, item: &Job, after: &str) -> fmt::Result {
     if let Some(task) = item.headers.get("task") {
         write!(f, "task {}: ", beginning(task.as_bytes(), 200))?;
     }
-    let Item { id, queue, attempts, .. } = item;
+    let Job { id, queue, attempts, .. } = item;
     write!(f, "{before}job {id} of {} {after}, attempt {attempts}: ", shown_apart(queue))
 }

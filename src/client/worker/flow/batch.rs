@@ -12,7 +12,7 @@ use super::run::Run;
 use super::spawn::Spawn;
 use super::task::object;
 use crate::client::worker::results::is_default;
-use crate::client::{Job, NewItem, NewJob, Release, Worker};
+use crate::client::{Job, NewJob, Release, Worker};
 use crate::model::operation::work::limits::MAX_BODY;
 use crate::net::proto;
 
@@ -162,10 +162,8 @@ impl Part {
         let text = |texts: &[String]| texts.get(index).cloned().unwrap_or_default();
         // The cluster refuses the longest one, and names the field.
         let time = |seconds: &f64| Duration::try_from_secs_f64(*seconds).unwrap_or(Duration::MAX);
-        let job = NewJob::from(NewItem {
-            body: self.bodies[index].to_string().into(),
-            headers: headers.clone(),
-        });
+        let mut job = NewJob::new(self.bodies[index].to_string());
+        job.0.headers.extend(headers.clone());
         let mut job = job.priority(*priority).key(text(&self.keys)).group(text(&self.groups));
         if !job.0.key.is_empty() {
             key_scope.clone_into(&mut job.0.key_scope);

@@ -20,12 +20,7 @@ pub(super) struct Inputs {
     pub(super) sent: u64,
     #[serde(skip_serializing_if = "is_default")]
     pub(super) checked: u64,
-    /// These hashes of the plain bodies are for workers of 0.5.0, which can get the job during a deploy.
-    #[serde(skip_serializing_if = "is_default")]
-    head: u64,
-    #[serde(skip_serializing_if = "is_default")]
-    last: u64,
-    /// Those of the first `checked` inputs, and of the last one after them. An entry of 0.5.0 has none.
+    /// Those of the first `checked` inputs, and of the last one after them. A stored entry can lack them.
     #[serde(skip_serializing_if = "is_default")]
     fields: Fields,
     #[serde(skip_serializing_if = "is_default")]
@@ -40,9 +35,7 @@ impl Inputs {
     /// Other headers and the options can differ between runs, as a trace id or a due time does.
     pub(super) fn add(&mut self, NewJob(job): &NewJob) {
         let task = job.headers.get("task").map_or(&[][..], String::as_bytes);
-        self.last = hash(hash(0, task), &job.body);
         let fields = if self.sent < self.checked {
-            self.head = hash(self.head, &self.last.to_le_bytes());
             &mut self.fields
         } else {
             self.last_fields = Fields::default();

@@ -12,8 +12,11 @@ use super::log::FAILED;
 use super::run::{Run, Turn};
 use super::spawn::Spawn;
 use crate::client::worker::results::Labelled;
-use crate::client::{ChildResult, Children, Defaults, JobFailure, NewJob, Release, Trouble};
+use crate::client::{ChildResult, Children, JobFailure, NewJob, Release, Trouble};
 use crate::net::proto::SaveRequest;
+
+/// No result has a higher number. So the page after it has only the counts and the first failure, which need no permission.
+const AFTER_ALL: u64 = 1 << 62;
 
 /// The outcome of a join or fold that allows failures.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -21,7 +24,7 @@ use crate::net::proto::SaveRequest;
 pub struct Joined<T> {
     /// What the children have returned.
     pub value: T,
-    /// How many children are dead, were removed, or gave no result. Without [`Defaults::V0_6`], skipped ones count too.
+    /// How many children are dead, were removed, or gave no result.
     pub failed: u64,
     /// How many were skipped, because their keys were taken, or were replaced.
     pub skipped: u64,
@@ -37,8 +40,9 @@ impl Flow {
     /// Waits for the children since the previous join. Gives their results in the order of the inputs, and then those of
     /// siblings. The results stay in the cluster until this job ends: for very many, use [`Self::fold`].
     ///
-    /// With [`Defaults::V0_6`], a child that was skipped for its key is no failure if `T` accepts `null` for it, as an `Option` or
-    /// `()` does.
+    /// A child that was skipped for its key is no failure if `T` accepts `null` for it, as an `Option` or `()` does.
+    ///
+    /// The worker needs `read` or `work` on the children's queues. Without that, the job waits until it is granted.
     ///
     /// # Errors
     /// One that ends the run, also in order to wait. Pass it on. The job is dead if a child has failed, or a result is no `T`.
@@ -50,8 +54,7 @@ impl Flow {
 
     /// As [`Self::join`], with `None` for each child that has failed or was skipped.
     ///
-    /// A later retry of that child does not change the outcome. With [`Defaults::V0_6`] it does, unless this job has made further
-    /// calls than steps.
+    /// A later retry of that child changes the outcome, unless this job has made other calls than steps since.
     ///
     /// # Errors
     /// As [`Self::join`], except for failed children.
@@ -143,6 +146,21 @@ fn accepts_null<T: DeserializeOwned>() -> bool {
 }
 
 impl Run {
+    /// The join of a function that has returned. Nobody gets the results, so it reads none. It saves no verdict: a later deploy
+    /// can have a join in its place, which needs them.
+    pub(super) async fn join_at_end(&self) -> Result<(), Release> {
+        let mut turn = self.begin("join", "")?;
+        if !turn.log.replays() {
+            if turn.log.children.live > 0 {
+                return Err(self.wait(0));
+            }
+            turn.results_after(AFTER_ALL).await?;
+        }
+        turn.verdict(false, (0, 0))?;
+        turn.end();
+        Ok(())
+    }
+
     pub(super) async fn join<T: DeserializeOwned>(
         &self,
         allows_failures: bool,
@@ -239,14 +257,28 @@ impl Turn<'_> {
     }
 
     /// Gives how many children have failed. Saves that, unless it makes the job dead: a retry then judges again.
-    /// No skip excuses the `needed` results that are missing, unless failures are allowed.
     async fn judge(&mut self, allows_failures: bool, needed: u64) -> Result<Joined<()>, Release> {
+        let is_new = self.entry.failed.is_none();
+        let missing =
+            (self.log.labels.end - self.log.labels.start).saturating_sub_signed(self.entry.got);
+        let verdict = self.verdict(allows_failures, (missing, needed))?;
+        if is_new {
+            self.save(SaveRequest::default()).await?;
+        }
+        self.log.joined(&self.entry);
+        Ok(verdict)
+    }
+
+    /// Of the `missing` results, no skip excuses the `needed` ones, unless failures are allowed.
+    fn verdict(
+        &mut self,
+        allows_failures: bool,
+        (missing, needed): (u64, u64),
+    ) -> Result<Joined<()>, Release> {
         let (children, is_new) = (self.log.children, self.entry.failed.is_none());
         if is_new && children.live > 0 {
             return Err(self.run.wait(0));
         }
-        let missing =
-            (self.log.labels.end - self.log.labels.start).saturating_sub_signed(self.entry.got);
         let bad = children.failed().saturating_sub(self.log.bad);
         if is_new {
             self.entry.bad = children.failed();
@@ -254,7 +286,7 @@ impl Turn<'_> {
         }
         let skipped = self.log.skipped_by(&self.entry).saturating_sub(self.log.skipped);
         let gaps = *self.entry.failed.get_or_insert_with(|| missing.max(bad));
-        if is_new && self.run.saver.worker.defaults >= Defaults::V0_6 {
+        if is_new {
             let needed = if allows_failures { 0 } else { needed };
             self.entry.excused = skipped.min(gaps.saturating_sub(needed));
         }
@@ -266,10 +298,6 @@ impl Turn<'_> {
             let first = self.log.first_failure.as_ref().map(describe).unwrap_or_default();
             return Err(self.run.die(format!("{failed} {FAILED}: {}{first}", causes.join(", "))));
         }
-        if is_new {
-            self.save(SaveRequest::default()).await?;
-        }
-        self.log.joined(&self.entry);
         Ok(Joined { value: (), failed, skipped })
     }
 }

@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::inputs::Inputs;
 use crate::client::worker::results::{LONGEST, is_default};
 use crate::client::worker::saver::NO_SPACE;
-use crate::client::{Children, Defaults, Job, JobFailure, WaitState};
+use crate::client::{Children, Job, JobFailure, WaitState};
 
 /// The error of a failed join has these words.
 pub(super) const FAILED: &str = "of its children failed";
@@ -90,10 +90,10 @@ pub(super) struct Entry {
     pub(super) bad: u64,
     #[serde(skip_serializing_if = "is_default")]
     pub(super) skipped: Option<u64>,
-    /// It includes skipped children, because a worker of 0.5.0 expects that.
+    /// It includes skipped children.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) failed: Option<u64>,
-    /// How many of `failed` are no failure: the skipped ones, if the worker had the defaults of 0.6 at the verdict.
+    /// How many of `failed` are no failure: skipped ones whose results were not needed. A stored verdict keeps its count.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) excused: u64,
     /// Set if a signal has ended the wait.
@@ -126,8 +126,6 @@ pub(super) struct Log {
     is_foreign: bool,
     /// So is that of a dead letter: its handler is seldom the function that saved it.
     is_letter: bool,
-    /// In 0.5.0, the verdict of a join was final.
-    judges_again: bool,
     cursor: usize,
     names: BTreeSet<String>,
     /// The call that has begun and not succeeded.
@@ -156,7 +154,7 @@ pub(super) struct Log {
 }
 
 impl Log {
-    pub(super) fn of(job: &Job, defaults: Defaults) -> Self {
+    pub(super) fn of(job: &Job) -> Self {
         let mut checkpoint = match job.saved().map_or(&[][..], |it| &it.checkpoint) {
             [] => Some(Checkpoint { flow: FORMAT, ..Checkpoint::default() }),
             bytes => {
@@ -172,7 +170,6 @@ impl Log {
         Self {
             is_foreign: checkpoint.is_none(),
             is_letter: job.source().is_some(),
-            judges_again: defaults >= Defaults::V0_6,
             checkpoint: checkpoint.unwrap_or_default(),
             children: job.children().unwrap_or_default(),
             timed_out: wait
@@ -218,9 +215,7 @@ impl Log {
             }
             _ => {}
         }
-        if self.judges_again {
-            self.forget_outdated_verdict(&call);
-        }
+        self.forget_outdated_verdict(&call);
         let calls = || format!("calls {call}");
         match self.checkpoint.log.get(self.cursor) {
             // It has no place to note a mismatch.
@@ -311,7 +306,7 @@ impl Log {
         (self.cursor, self.open) = (self.cursor + 1, None);
     }
 
-    /// How many children were skipped up to this join or fold. An entry of 0.5.0 does not say.
+    /// How many children were skipped up to this join or fold. A stored entry can lack that count.
     pub(super) fn skipped_by(&self, entry: &Entry) -> u64 {
         entry.skipped.unwrap_or_else(|| self.children.skipped.min(entry.bad))
     }

@@ -18,7 +18,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use serde::Serialize;
-use serde::de::{DeserializeOwned, IgnoredAny};
+use serde::de::DeserializeOwned;
 
 pub(crate) use self::batch::BATCH;
 pub(super) use self::batch::is_batch;
@@ -122,13 +122,13 @@ impl Flow {
             run.saver.worker.refuse_forged(&self)?;
             if is_batch(&self, &run.saver.worker) {
                 let body = Box::pin(batch::run(&run, &self.job)).await?;
-                let item = &mut Arc::make_mut(&mut self.job).item;
+                let item = Arc::make_mut(&mut self.job);
                 item.headers.remove(BATCH);
                 item.body = body;
             }
             let value = function(self).await?;
             if run.log("the return")?.needs_join {
-                Box::pin(run.join::<IgnoredAny>(false)).await?;
+                Box::pin(run.join_at_end()).await?;
             }
             let (log, mut commit) = (run.log("the return")?, run.take_follow_ups());
             log.end().map_err(|why| run.refuse(why))?;

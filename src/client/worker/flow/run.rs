@@ -58,7 +58,7 @@ pub(super) struct Turn<'a> {
 
 impl Run {
     pub(super) fn new(worker: Arc<Worker>, job: &Job, attempt: Arc<Attempt>) -> Self {
-        let log = Log::of(job, worker.defaults);
+        let log = Log::of(job);
         let saver = Arc::new(Saver::new(worker, job));
         Self {
             saver,

@@ -10,7 +10,7 @@ use crate::client::{Job, NewJob, Release};
 impl NewJob {
     /// A job of this task, for a worker in any language. `arguments` must be a JSON object.
     pub fn task(name: impl Into<String>, mut arguments: Value) -> Self {
-        // A spawn of 0.5.0 compares the plain bodies between runs.
+        // A repeat under the same request name must have the same bytes.
         arguments.sort_all_objects();
         Self::new(arguments.to_string()).header("task", name)
     }
