@@ -35,7 +35,7 @@ Examples:
   ftqueue check-bodies --endpoints q2:7001 --json")]
 pub(crate) struct CheckBodiesArguments {
     /// The replicas to check, separated by commas
-    #[arg(long, alias = "endpoint", env = "FTQUEUE_ENDPOINTS", value_name = "HOST:PORT,…")]
+    #[arg(long, env = "FTQUEUE_ENDPOINTS", value_name = "HOST:PORT,…")]
     #[arg(value_delimiter = ',', default_value = ENDPOINTS.as_str())]
     endpoints: Vec<Endpoint>,
 

@@ -41,7 +41,7 @@ Examples:
   ftqueue check-replicas --endpoints q2:7001 --json")]
 pub(crate) struct CheckReplicasArguments {
     /// The replicas to try in turn, separated by commas; one is enough to compare all
-    #[arg(long, alias = "endpoint", env = "FTQUEUE_ENDPOINTS", value_name = "HOST:PORT,…")]
+    #[arg(long, env = "FTQUEUE_ENDPOINTS", value_name = "HOST:PORT,…")]
     #[arg(value_delimiter = ',', default_value = ENDPOINTS.as_str())]
     endpoints: Vec<Endpoint>,
 

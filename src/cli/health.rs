@@ -6,7 +6,6 @@ use std::time::Duration;
 use clap::Args;
 use prost::Message as _;
 use tokio::time::Instant;
-use tonic::Code;
 use tonic_health::ServingStatus;
 use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse};
 
@@ -56,11 +55,6 @@ pub(crate) struct HealthArguments {
     /// Instead, wait for at most this long until the cluster can spare the replica
     #[arg(long, value_name = "TIME", value_parser = positive_duration)]
     require_spare: Option<Duration>,
-
-    /// The same, but a replica that cannot be reached counts as spare. That suits a preStop hook, which cannot prevent the stop
-    #[arg(long, value_name = "TIME", value_parser = positive_duration)]
-    #[arg(hide = true, conflicts_with = "require_spare")]
-    until_spare: Option<Duration>,
 }
 
 /// Runs the command.
@@ -68,15 +62,15 @@ pub(crate) struct HealthArguments {
 /// # Errors
 /// When its output cannot be written.
 pub(crate) async fn run(arguments: HealthArguments) -> io::Result<Exit> {
-    let HealthArguments { replica, timeout, require_spare, until_spare } = arguments;
+    let HealthArguments { replica, timeout, require_spare } = arguments;
     let endpoint = &replica.endpoint;
     // No token is needed, so none is put at risk.
     let credentials = Credentials { token: None, ..replica.credentials.get() };
-    let answer = match require_spare.or(until_spare) {
+    let answer = match require_spare {
         Some(most) => {
             let ask = async || says_yes(endpoint, "spare", &credentials, timeout).await;
             let late = "is still needed for a majority; `ftqueue status` says why";
-            tokio::time::timeout(most, spare(endpoint, require_spare.is_some(), ask))
+            tokio::time::timeout(most, spare(endpoint, ask))
                 .await
                 .unwrap_or_else(|_| Err(late.to_owned()))
         }
@@ -129,10 +123,9 @@ async fn serving_with(
 /// Waits until there is no reason to keep the replica running. Returns a line for people.
 ///
 /// # Errors
-/// Why the replica cannot answer that question. One that is out of reach is an error only if it `must_answer`.
+/// Why the replica cannot answer that question.
 async fn spare(
     endpoint: &Endpoint,
-    must_answer: bool,
     ask: impl AsyncFn() -> Result<bool, Failure>,
 ) -> Result<String, String> {
     let (mut failures, mut needed_at) = (0, None::<Instant>);
@@ -147,19 +140,11 @@ async fn spare(
                     complain(&format!("waiting: the cluster needs {endpoint} for a majority"));
                 }
             }
-            Err(failure) if failure.code == Code::NotFound => {
-                return Err("cannot say whether it is needed: that takes version 0.4.0".to_owned());
-            }
             Err(failure) if failure.is_misconfigured => {
                 return Err(format!("cannot be asked: {}", failure.message));
             }
             Err(failure) if failures >= TRIES && has_passed(OUT_OF_REACH) => {
-                let why = format!("cannot be asked: {}", why(failure));
-                return if must_answer {
-                    Err(why)
-                } else {
-                    Ok(format!("UNKNOWN: {endpoint} {why}"))
-                };
+                return Err(format!("cannot be asked: {}", why(failure)));
             }
             Ok(true) | Err(_) => {}
         }
@@ -239,7 +224,7 @@ mod tests {
                 letter => Ok(letter == b'y'),
             }
         };
-        let line = spare(&"q0:7001".parse().unwrap(), false, ask).await.unwrap();
+        let line = spare(&"q0:7001".parse().unwrap(), ask).await.unwrap_or_else(|why| why);
         (line.split(':').next().unwrap().to_owned(), began.elapsed().as_secs())
     }
 
@@ -247,17 +232,16 @@ mod tests {
     async fn a_short_trouble_does_not_let_a_needed_replica_go() {
         let ends = |line: &str, seconds| (line.to_owned(), seconds);
         assert_eq!(wait_with("y").await, ends("SPARE", 0));
-        assert_eq!(wait_with("-").await, ends("UNKNOWN", 1));
+        assert_eq!(wait_with("-").await, ends("cannot be asked", 1));
         assert_eq!(wait_with("nyyyny").await, ends("SPARE", 14));
-        assert_eq!(wait_with("n------------n-").await, ends("UNKNOWN", 43));
+        assert_eq!(wait_with("n------------n-").await, ends("cannot be asked", 43));
     }
 
     #[tokio::test]
-    async fn a_replica_that_does_not_know_the_question_is_not_spare() {
-        let old = TestReplica::start(&Queues::default(), Behaviour::Serve).await;
-        let ask = async || says_yes(&old.endpoint, "spare", &Credentials::default(), TIMEOUT).await;
-        assert!(spare(&old.endpoint, false, ask).await.unwrap_err().contains("version 0.4.0"));
+    async fn a_wrong_setting_ends_the_wait() {
         let ask = async || Err(Failure { is_misconfigured: true, ..Failure::no_answer() });
-        assert!(spare(&old.endpoint, false, ask).await.unwrap_err().contains("cannot be asked"));
+        assert!(
+            spare(&"q0:7001".parse().unwrap(), ask).await.unwrap_err().contains("cannot be asked")
+        );
     }
 }

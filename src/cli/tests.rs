@@ -50,7 +50,7 @@ fn every_flag_is_an_environment_variable() {
                 &["key_window", "dead_queue", "no_dead_queue", "to", "back"],
                 &["keep", "require_spare", "snooze", "from", "without_queue", "add_to"],
                 &["parent", "with_children", "flow_jobs", "events", "batch_queue", "result"],
-                &["annotations", "remove_annotations", "scoped", "deleted"],
+                &["annotations", "remove_annotations", "deleted"],
                 &["on_failure", "no_on_failure", "exempt_wakes", "no_exempt_wakes"],
                 &["from_start", "idempotency_key"],
                 &["key_scope", "burst", "burst_per_group", "keep_arguments", "no_keep_arguments"],

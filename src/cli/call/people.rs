@@ -182,13 +182,6 @@ pub(crate) fn explain(
             String::new()
         }
     };
-    let message = match outcome {
-        // The message is of the last try alone, which a replica of 0.5.0 does not say.
-        Outcome::Unknown => {
-            message.replace("the operation was not executed", "this try was not executed")
-        }
-        _ => message.to_owned(),
-    };
     // It can have names of queues in it.
     let message = shown(message);
     let outcome = match outcome {

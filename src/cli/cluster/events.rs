@@ -47,8 +47,10 @@ pub(super) async fn after_loss(
     if count <= replicas / 2 {
         return format!("{what}; calls wait until a majority is back");
     }
-    let client =
-        Client::new(left, ClientOptions::default().timeout(timeout).credentials(credentials));
+    let client = Client::new(
+        left,
+        ClientOptions::default().without_release_check().timeout(timeout).credentials(credentials),
+    );
     let called = Instant::now();
     let outcome = client.id(LABEL).await;
     let waited = called.elapsed().as_millis();

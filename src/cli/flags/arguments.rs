@@ -26,7 +26,6 @@ pub(crate) struct ConnectionArguments {
     /// The replicas to call, as HOST:PORT, separated by commas. One is enough, but name all in case one is down
     #[arg(
         long,
-        alias = "endpoint",
         env = "FTQUEUE_ENDPOINTS",
         value_name = "HOST:PORT,…",
         value_delimiter = ',',
@@ -51,7 +50,7 @@ pub(crate) struct ConnectionArguments {
 impl ConnectionArguments {
     /// A client of that cluster.
     pub(crate) fn client(&self) -> Client {
-        let options = ClientOptions::default().timeout(self.timeout);
+        let options = ClientOptions::default().without_release_check().timeout(self.timeout);
         Client::new(self.endpoints.clone(), options.credentials(self.credentials.get()))
     }
 }
@@ -62,7 +61,6 @@ pub(crate) struct ReplicaArguments {
     /// The replica to call, as HOST:PORT. If FTQUEUE_ENDPOINTS is set, the default is its first
     #[arg(
         long,
-        alias = "endpoints",
         env = "FTQUEUE_ENDPOINT",
         value_name = "HOST:PORT",
         default_value = settings::list(&ENDPOINTS, ',')[0]

@@ -219,7 +219,7 @@ mod tests {
         let expected = ["a:1", "b:2", "c:3"].map(|text| text.parse().unwrap());
         let by_variables =
             read(&[], &[("FTQUEUE_ENDPOINTS", endpoints), ("FTQUEUE_ID", " 7 ")]).unwrap();
-        let typed = read(&["--endpoint", endpoints, "--id= 7 "], &[]).unwrap();
+        let typed = read(&["--endpoints", endpoints, "--id= 7 "], &[]).unwrap();
         for read in [by_variables, typed] {
             assert_eq!((read.connection.endpoints.as_slice(), read.id), (&expected[..], 7));
         }
@@ -228,7 +228,8 @@ mod tests {
     #[test]
     fn a_flag_overrides_its_variable() {
         let variables = [("FTQUEUE_ENDPOINTS", "a:1"), ("FTQUEUE_ID", "x"), ("FTQUEUE_DATA", "/d")];
-        let line = ["--endpoint", "b:1", "--endpoints=c:1", "--id", "2", "--", "--data", "no flag"];
+        let line =
+            ["--endpoints", "b:1", "--endpoints=c:1", "--id", "2", "--", "--data", "no flag"];
         let read = read(&line, &variables).unwrap();
         assert_eq!(read.connection.endpoints, ["b:1", "c:1"].map(|text| text.parse().unwrap()));
         assert_eq!((read.id, read.data), (2, Some("/d".into())));

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::filter::FilterArguments;
 use super::letters::{self, Letters};
-use super::{Caller, interruptible, jobs, named, names, tell};
+use super::{Caller, interruptible, jobs, named, names, owners, tell};
 use crate::cli::exit::Exit;
 use crate::cli::output::progress::Progress;
 use crate::client::{CallError, Change, Filter, ItemState, Selection};
@@ -92,6 +92,16 @@ impl Bulk<'_> {
             }
         };
         self.run(&selected, count, why_not_all).await
+    }
+
+    /// As [`owners::refused`], for a change that would not ask otherwise.
+    pub(super) async fn refused_for_key(
+        &self,
+        chosen: (&FilterArguments, &[ItemState]),
+        consent: ConsentArguments,
+    ) -> io::Result<Option<Exit>> {
+        let yes = Some(consent.yes || consent.dry_run);
+        owners::refused(&self.caller, (self.words()[0], self.queue), chosen, yes).await
     }
 
     /// The jobs that this change takes for a filter.

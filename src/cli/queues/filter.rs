@@ -65,7 +65,7 @@ pub(super) struct FilterArguments {
     before: Option<SystemTime>,
 }
 
-/// What a filter asks for, as far as the calls of earlier releases can do that. They also need fewer rights.
+/// A filter that needs no search, and so not the permission `read`.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Simple<'a> {
     All,
@@ -78,14 +78,27 @@ impl FilterArguments {
         self.task.as_deref()
     }
 
+    pub(super) fn key(&self) -> Option<&str> {
+        self.key.as_deref()
+    }
+
+    /// The key, if nothing but it and a task is given. That names jobs, as ids do.
+    pub(super) fn naming_key(&self) -> Option<&str> {
+        self.key().filter(|key| self.simple_besides_task() == Some(Simple::Key(key)))
+    }
+
     pub(super) fn state(&self) -> Option<ItemState> {
         ItemState::ALL.into_iter().find(|state| Some(state.name()) == self.state.as_deref())
     }
 
     pub(super) fn simple(&self) -> Option<Simple<'_>> {
+        self.simple_besides_task().filter(|_| self.task.is_none())
+    }
+
+    fn simple_besides_task(&self) -> Option<Simple<'_>> {
         let Self {
             state: _,
-            task: None,
+            task: _,
             body: None,
             group: None,
             key,

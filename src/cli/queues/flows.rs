@@ -72,14 +72,11 @@ async fn change(
     ids: &[u64],
     filter: &FilterArguments,
 ) -> io::Result<Exit> {
-    let key = match filter.simple() {
-        Some(Simple::Key(key)) => Some(key),
-        _ if !ids.is_empty() || action != FlowAction::Restart => None,
-        _ => {
-            tell("name the flows by their ids, or by --key and no other filter");
-            return Ok(Exit::Usage);
-        }
-    };
+    let key = filter.naming_key();
+    if key.is_none() && ids.is_empty() && action == FlowAction::Restart {
+        tell("name the flows by their ids, or by --key and no other filter than --task");
+        return Ok(Exit::Usage);
+    }
     let (Bulk { caller, queue, .. }, [_, doing, done]) = (bulk, bulk.words());
     let bar = Progress::counting(doing, caller.json);
     let (show, mut so_far) = (bar.setter(), 0);
@@ -88,11 +85,23 @@ async fn change(
         show(so_far);
     };
     let result = async {
+        let mut is_missing = false;
         let own = match key {
-            Some(key) => caller.client.change_flow(queue, Target::Key(key), action, note).await,
+            Some(key) if filter.task().is_none() => {
+                caller.client.change_flow(queue, Target::Key(key), action, note).await
+            }
+            // A task's scope need not be its name.
+            Some(_) => {
+                let found = caller.client.select_jobs(queue, &filter.for_items(&[])).await?;
+                let all = found.ids();
+                let first =
+                    if action == FlowAction::Cancel { 0 } else { all.len().saturating_sub(1) };
+                is_missing = all.is_empty();
+                caller.client.change_flows(queue, &all[first..], action, note).await
+            }
             None => caller.client.change_flows(queue, ids, action, note).await,
         };
-        let is_missing = match &own {
+        is_missing |= match &own {
             Ok(counts) => counts.jobs < ids.len() as u64,
             Err(error) => error.reason() == "ITEM_NOT_FOUND",
         };
@@ -176,10 +185,7 @@ pub(super) async fn change_chosen(
     (ids, filter): (&[u64], &FilterArguments),
     consent: ConsentArguments,
 ) -> io::Result<Exit> {
-    if !ids.is_empty()
-        || action == FlowAction::Restart
-        || matches!(filter.simple(), Some(Simple::Key(_)))
-    {
+    if !ids.is_empty() || action == FlowAction::Restart || filter.naming_key().is_some() {
         return interruptible(change(bulk, action, ids, filter)).await;
     }
     if let Some(why) = filter.contradiction() {

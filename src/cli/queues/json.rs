@@ -308,11 +308,8 @@ pub(super) struct QueueRecord<'a> {
     waiting_parents: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     waiting_for_signals: Option<u64>,
-    /// A replica of release 0.2.0 has neither of these.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    bytes: Option<u64>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    policy: Option<PolicyRecord<'a>>,
+    bytes: u64,
+    policy: PolicyRecord<'a>,
     #[serde(skip_serializing_if = "Option::is_none")]
     overrides: Option<OverridesRecord<'a>>,
     /// A list of queues has none of these.
@@ -343,7 +340,7 @@ impl<'a> From<&'a QueueInfo> for QueueRecord<'a> {
             task_attempts: queue.task_attempts(),
             on_failure: queue.on_failure(),
             bytes: queue.bytes(),
-            policy: queue.policy().map(|policy| PolicyRecord::new(policy, queue.dead_queue())),
+            policy: PolicyRecord::new(queue.policy(), queue.dead_queue()),
             annotations: queue.annotations(),
         }
     }

@@ -4,6 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use clap::Args;
+use ring::digest::{SHA256, digest};
 use serde_json::json;
 
 use super::bulk::refused;
@@ -13,7 +14,9 @@ use super::{Caller, interruptible, named, names};
 use crate::cli::exit::Exit;
 use crate::cli::output::paste::quoted_visibly;
 use crate::client::{CallError, Client, KeyInfo};
-use crate::model::text::shown_apart;
+use crate::model::operation::work::limits::MAX_NAME;
+use crate::model::text::{hex, shown_apart};
+use crate::net::proto::NewItem;
 
 /// The arguments of `key`.
 #[derive(Args, Debug)]
@@ -23,7 +26,7 @@ done recently. --free frees a key that is kept after its job was done. `ftqueue 
 
 With `ftqueue set --key-window`, a key is kept for that long after its job was sent, and --free frees it at any time.
 
-If tasks have their own keys, --free without --task asks first; a script must pass --yes.
+Each task or topic has its own keys. If one of them has this key, --free without --task asks first; a script must pass --yes.
 
 Examples:
   ftqueue key invoices order-7
@@ -50,7 +53,7 @@ pub(crate) struct KeyArguments {
 }
 
 /// A scope that no task has. With it, a call sees only the keys without a scope.
-const NO_SCOPE: &str = "(no task)";
+pub(super) const NO_SCOPE: &str = "(no task)";
 
 /// Runs `key`.
 pub(super) async fn run(arguments: KeyArguments) -> io::Result<Exit> {
@@ -77,7 +80,7 @@ pub(super) async fn run(arguments: KeyArguments) -> io::Result<Exit> {
 /// The cluster keeps only the hashes of scopes, so it cannot name them.
 async fn is_kept_by_tasks(client: &Client, queue: &str, key: &str) -> Result<bool, CallError> {
     let is_kept = async |scope: &str| {
-        client.get_scoped_key(queue, key, scope).await.map(|it| it.answer.kept_for.is_some())
+        client.get_key(queue, key, scope).await.map(|it| it.answer.kept_for.is_some())
     };
     Ok(is_kept("").await? && !is_kept(NO_SCOPE).await?)
 }
@@ -87,11 +90,11 @@ async fn free_and_show(caller: &Caller, arguments: &KeyArguments) -> io::Result<
     let (client, name) = (&caller.client, &queue.name);
     let scope = key_scope.as_deref().unwrap_or_default();
     let calls = async {
-        let scopes = if free { client.free_scoped_key(name, key, scope).await?.answer } else { 0 };
-        let info = client.get_scoped_key(name, key, scope).await?.answer;
+        let scopes = if free { client.free_key(name, key, scope).await?.answer } else { 0 };
+        let info = client.get_key(name, key, scope).await?.answer;
         // The name of the task can be mistyped.
         let others = match scopes == 0 && !scope.is_empty() && !info.is_taken {
-            true => holders(&client.get_scoped_key(name, key, "").await?.answer),
+            true => holders(&client.get_key(name, key, "").await?.answer),
             false => None,
         };
         Ok::<_, CallError>((scopes, info, others))
@@ -129,6 +132,19 @@ async fn free_and_show(caller: &Caller, arguments: &KeyArguments) -> io::Result<
             .hint(&format!("check the name: `ftqueue events {name} --key {key}` shows the tasks"));
     }
     Ok(exit)
+}
+
+/// The scope of a job's key, as the cluster gives it. Empty if it has none.
+pub(super) fn scope_of(item: &NewItem, topic: Option<&str>) -> String {
+    let task = item.headers.get("task").map(String::as_str);
+    let named = Some(&*item.key_scope).filter(|it| !it.is_empty()).or(topic).or(task);
+    match named.unwrap_or_default() {
+        name if name.len() <= MAX_NAME => name.to_owned(),
+        name => {
+            let hash = hex(digest(&SHA256, name.as_bytes()).as_ref());
+            format!("{}#{hash}", &name[..name.floor_char_boundary(MAX_NAME - hash.len() - 1)])
+        }
+    }
 }
 
 /// What holds a key, in words. None if it is free.

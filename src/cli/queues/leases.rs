@@ -15,7 +15,7 @@ use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{
     ConnectionArguments, OutputArguments, duration, positive_duration,
 };
-use crate::client::{Answered, CallError, Job, Receive, ReceiveOptions, Release};
+use crate::client::{Answered, CallError, Job, ReceiveOptions, Release};
 use crate::model::operation::work::limits::MAX_IDS;
 use crate::model::text::{shown, shown_json};
 
@@ -72,7 +72,8 @@ pub(crate) struct ReceiveArguments {
 pub(super) async fn receive(arguments: ReceiveArguments) -> io::Result<Exit> {
     let ReceiveArguments { queue, wait, lease, worker, connection, output } = arguments;
     let caller = Caller::new(&connection, output);
-    let options = ReceiveOptions::from(Receive { max_items: 1, lease, wait });
+    let options =
+        lease.into_iter().fold(ReceiveOptions::default().wait(wait), ReceiveOptions::lease);
     let options = options.worker(worker.unwrap_or_default());
     let items = match caller.client.receive_jobs(&[&queue], options).await {
         Ok(received) => received.answer.jobs,

@@ -20,21 +20,17 @@ pub(super) struct Places {
 }
 
 impl Places {
-    /// It needs no particular right, so no refusal gets into the audit log. Replicas before 0.5.0 name no places.
+    /// It needs no particular right, so no refusal gets into the audit log.
     pub(super) async fn of(caller: &Caller, queue: &str) -> Result<Self, CallError> {
         // This also brings the replica up to date for the report.
         let Some(found) = caller.client.describe_queue(queue).await? else {
             return Ok(Self::default());
         };
-        let report =
-            match caller.client.read(GetQueueReportRequest { name: queue.to_owned() }).await {
-                Err(error) if error.failure().is_unknown_method() => return Ok(Self::default()),
-                report => report?,
-            };
+        let report = caller.client.read(GetQueueReportRequest { name: queue.to_owned() }).await?;
         let is_hidden =
             |name: &&str| *name != queue && report.dead_letters.iter().all(|it| it.queue != *name);
         if let Some(name) = found.dead_queue().filter(is_hidden).map(named) {
-            caller.hint(&format!("the dead-letter queue {name} is left out: it is missing, you lack the permission `read`, or the replica is older than 0.5.0"));
+            caller.hint(&format!("the dead-letter queue {name} is left out: it is missing, or you lack the permission `read`"));
         }
         let may_read = report.queue.and_then(|it| it.may).is_some_and(|it| it.read);
         Ok(Self { all: report.dead_letters, may_read, barred: 0 })
@@ -130,13 +126,9 @@ pub(super) fn warn_if_left(queue: &QueueInfo, before: &[DeadLetters]) {
 }
 
 /// Such as `2 dead letters stay in failed`.
-pub(super) fn left_in(place: &DeadLetters, count: u64) -> String {
-    stay_in(&place.queue, count)
-}
-
-pub(super) fn stay_in(queue: &str, count: u64) -> String {
+fn left_in(place: &DeadLetters, count: u64) -> String {
     let stay = if count == 1 { "letter stays" } else { "letters stay" };
-    format!("{count} dead {stay} in {}", named(queue))
+    format!("{count} dead {stay} in {}", named(&place.queue))
 }
 
 pub(super) fn count(letters: &Letters) -> u64 {

@@ -7,13 +7,14 @@ use serde_json::json;
 
 use super::bulk::{Bulk, ConsentArguments, jobs_in, refused};
 use super::filter::{FILTER, FilterArguments, Simple};
-use super::letters::{Letters, Places, stay_in};
+use super::letters::{Letters, Places};
 use super::prefix::{self, Target, TargetArguments};
 use super::tasks::hint_at_events;
-use super::{Caller, interruptible, jobs, named, names, queue_name, schedule, subscriptions, tell};
+use super::{Caller, interruptible, jobs, named, names, queue_name, schedule, subscriptions};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
-use crate::client::{CallError, Change, ItemState, QueueInfo, QueueUpdate, Remove};
+use crate::client::{CallError, Change, ItemState, QueueInfo, QueueUpdate};
+use crate::net::proto::RemoveItemsRequest;
 
 /// The most jobs that one call touches. If a call reaches this number, there may be more.
 const MOST: u32 = 1_000;
@@ -45,14 +46,14 @@ impl QueueArguments {
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Removes jobs permanently, including those that workers hold now. The queue, its settings, its schedules and its subscriptions stay. Counts them and \
-asks first, unless --id or --key alone names the jobs; a script must pass --yes. --key takes the jobs of all tasks, unless you add --task. Without a filter, it also frees the keys of \
+asks first, unless --id or --key names the jobs; a script must pass --yes. If --key finds jobs of several tasks, it asks too, unless \
+you add --task. A filter also removes the dead letters that `ftqueue peek` finds by it. Without a filter, it also frees the keys of \
 the queue's --key-window, so that the same jobs can be sent again. To save jobs before they are removed, use `ftqueue export --remove`.
 
 Examples:
   ftqueue purge mail
   ftqueue purge mail --state dead --yes
-  ftqueue purge mail --state dead --with-dead-letters
-  ftqueue purge mail --key reminder-7
+  ftqueue purge mail --key order-7 --task remind
   ftqueue purge hooks --group customer-42 --before 2d")]
 pub(crate) struct PurgeArguments {
     #[command(flatten)]
@@ -61,10 +62,6 @@ pub(crate) struct PurgeArguments {
     /// Only the job with this id
     #[arg(long = "id", value_name = "N", conflicts_with_all = [FILTER, "dry_run"])]
     item_id: Option<u64>,
-
-    /// Also remove the dead letters that `ftqueue peek` finds by this filter. Without it, they stay and are counted
-    #[arg(long, requires = FILTER, conflicts_with = "item_id")]
-    with_dead_letters: bool,
 
     #[command(flatten)]
     consent: ConsentArguments,
@@ -76,27 +73,12 @@ pub(crate) struct PurgeArguments {
 pub(super) async fn purge(arguments: PurgeArguments) -> io::Result<Exit> {
     let mut bulk = arguments.queue.bulk(Change::Remove);
     hint_at_events(&bulk.caller, bulk.queue, &arguments.filter).await;
-    if arguments.with_dead_letters {
-        // This changes nothing, so a signal may end the process.
-        bulk.letters = match letters_of(&bulk, &arguments.filter).await {
-            Ok(letters) => letters,
-            Err(error) => return bulk.failed(0, &error).await,
-        };
-        return purge_jobs(&bulk, &arguments).await;
-    }
-    let exit = purge_jobs(&bulk, &arguments).await?;
-    if exit != Exit::Ok {
-        return Ok(exit);
-    }
-    // Scripts for 0.5.0 rely on a purge to leave these alone. A failure here does not undo the purge.
-    interruptible(async {
-        for (queue, found) in letters_of(&bulk, &arguments.filter).await.unwrap_or_default() {
-            let left = stay_in(&queue, found.ids().len() as u64);
-            tell(&format!("{left}: --with-dead-letters removes those too"));
-        }
-        Ok(exit)
-    })
-    .await
+    // This changes nothing, so a signal may end the process.
+    bulk.letters = match letters_of(&bulk, &arguments.filter).await {
+        Ok(letters) => letters,
+        Err(error) => return bulk.failed(0, &error).await,
+    };
+    purge_jobs(&bulk, &arguments).await
 }
 
 /// The dead letters that `peek` shows for this filter.
@@ -114,24 +96,28 @@ async fn letters_of(bulk: &Bulk<'_>, filter: &FilterArguments) -> Result<Letters
 
 async fn purge_jobs(bulk: &Bulk<'_>, arguments: &PurgeArguments) -> io::Result<Exit> {
     let PurgeArguments { ref queue, item_id, consent, ref filter, .. } = *arguments;
-    let question = |items: &str| format!("Remove {items} for good?");
-    let state = match (
-        item_id,
-        filter.simple().filter(|_| !consent.dry_run && !arguments.with_dead_letters),
-    ) {
+    let question: fn(&str) -> String = |items| format!("Remove {items} for good?");
+    let is_named = filter.naming_key().is_some();
+    if is_named && let Some(exit) = bulk.refused_for_key((filter, &[]), consent).await? {
+        return Ok(exit);
+    }
+    let simple = filter.simple().filter(|_| !consent.dry_run && bulk.letters.is_empty());
+    let state = match (item_id, simple) {
         (Some(id), _) => return interruptible(remove(bulk, 1, [Chosen::Id(id)], false)).await,
         (None, Some(Simple::Key(key))) => {
             return interruptible(remove(bulk, 1, [Chosen::Key(key)], false)).await;
         }
         (None, Some(Simple::All)) => None,
         (None, Some(Simple::State(state))) => Some(state),
-        (None, None) => return bulk.by_filter((filter, &[]), consent, Some(question)).await,
+        (None, None) => {
+            return bulk.by_filter((filter, &[]), consent, (!is_named).then_some(question)).await;
+        }
     };
     // Leased jobs come last, so that jobs handed out meanwhile are still found.
     let states = ItemState::ALL.into_iter().filter(|one| state.is_none_or(|state| state == *one));
     // This changes nothing, so a signal may end the process. If it fails, so does the removal, which then says why.
     let counts = bulk.caller.client.describe_queue(&queue.name).await.ok().flatten();
-    let policy = counts.as_ref().and_then(QueueInfo::policy);
+    let policy = counts.as_ref().map(QueueInfo::policy);
     let frees_keys = state.is_none() && policy.is_some_and(|it| !it.key_window.is_zero());
     let count = counts.map(|it| states.clone().map(|state| count_in(&it, state)).sum());
     if !consent.yes {
@@ -166,7 +152,7 @@ enum Chosen<'a> {
     State(ItemState),
 }
 
-/// Removes about so many jobs. That works with replicas of earlier releases, and without the right `read`.
+/// Removes about so many jobs. That works without the permission `read`.
 async fn remove(
     bulk: &Bulk<'_>,
     expected: u64,
@@ -177,14 +163,15 @@ async fn remove(
     let calls = async {
         let bar = bulk.bar(expected);
         for chosen in chosen {
+            let mut request = RemoveItemsRequest { queue: name.to_owned(), ..Default::default() };
+            match chosen {
+                Chosen::Id(id) => request.ids.push(id),
+                Chosen::Key(key) => key.clone_into(&mut request.key),
+                Chosen::State(state) => request.set_state(state.into()),
+            }
             let mut more = MOST;
             while more == MOST {
-                let called = match chosen {
-                    Chosen::Id(id) => client.remove_items(name, Remove::Ids(&[id])).await,
-                    Chosen::Key(key) => client.remove_by_key(name, key).await,
-                    Chosen::State(state) => client.remove_items(name, Remove::State(state)).await,
-                };
-                more = called?.answer;
+                more = client.read(request.clone()).await?.removed;
                 removed += u64::from(more);
                 bar.advance(more as usize);
             }
@@ -236,8 +223,8 @@ pub(super) async fn delete(arguments: DeleteArguments) -> io::Result<Exit> {
         let client = &caller.client;
         let counts = async {
             let found = names::set(client, name, QueueUpdate::default()).await?;
-            let schedules = count(schedule::all(client, name).await)?;
-            let subscriptions = count(subscriptions::all(client, Some(name), None).await)?;
+            let schedules = schedule::all(client, name).await?.len();
+            let subscriptions = subscriptions::all(client, Some(name), None).await?.len();
             Ok((found.ready + found.leased + found.delayed + found.dead, schedules, subscriptions))
         };
         let (held, schedules, subscriptions) = match counts.await {
@@ -267,12 +254,4 @@ pub(super) async fn delete(arguments: DeleteArguments) -> io::Result<Exit> {
         }
     })
     .await
-}
-
-/// How many schedules or subscriptions were listed. There are none before all replicas are upgraded.
-fn count<T>(listed: Result<Vec<T>, CallError>) -> Result<usize, CallError> {
-    match listed {
-        Err(error) if ["METHOD_UNKNOWN", "UPGRADE_UNDER_WAY"].contains(&error.reason()) => Ok(0),
-        listed => listed.map(|all| all.len()),
-    }
 }

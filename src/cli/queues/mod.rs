@@ -16,6 +16,7 @@ mod moves;
 mod names;
 mod options;
 mod overrides;
+mod owners;
 mod peek;
 mod policy;
 mod prefix;

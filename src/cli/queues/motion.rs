@@ -51,7 +51,7 @@ struct Blocked {
     oldest_ms: u64,
 }
 
-/// By name, for a page of queues. Empty if the replica cannot tell, as one of release 0.2.0: the counts are shown all the same.
+/// By name, for a page of queues. Empty if the replica cannot tell: the counts are shown all the same.
 pub(super) async fn of_page(
     client: &Client,
     request: ListQueueStatusesRequest,

@@ -10,7 +10,7 @@ use super::filter::{FilterArguments, Simple};
 use super::manage::QueueArguments;
 use super::retry::tell_of_skipped;
 use super::tasks::hint_at_events;
-use super::{Caller, flows, jobs, named, names, queue_name, tell};
+use super::{Caller, flows, jobs, named, names, owners, queue_name, tell};
 use crate::cli::exit::Exit;
 use crate::cli::output::progress::Progress;
 use crate::client::ItemState::{Dead, Delayed, Leased, Ready};
@@ -26,7 +26,7 @@ that are leased or dead stay, and so do the parents and children of flows, and j
 returns to the queue in which it died: see `ftqueue set --dead-queue`. If that has --keep-keys, a job stays if another one has used its key since. The command takes no more jobs than waited when it began, so \
 it ends even if they die again.
 
-It needs the permissions `manage` and `work` on NAME, and `push` on each target. A filter also needs `read`. Without `work` on the queue of --to, a job \
+It needs the permissions `manage` and `work` on NAME, and `push` on each target. A filter also needs `read`. If --key finds jobs of several tasks, it needs --task. Without `work` on the queue of --to, a job \
 loses its checkpoint and its signals there, and starts again. After a failover, more jobs can have moved than it \
 counts. None is lost or doubled.
 
@@ -71,6 +71,11 @@ pub(super) async fn run(
         return Ok(Exit::Usage);
     }
     hint_at_events(&caller, name, &filter).await;
+    if let Some(exit) =
+        owners::refused(&caller, ("move", name), (&filter, &[Ready, Delayed]), None).await?
+    {
+        return Ok(exit);
+    }
     // After this, a queue that is missing is the target.
     let (count, selected) = match choose(&caller, name, &filter, limit).await {
         Ok(chosen) => chosen,

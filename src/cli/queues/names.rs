@@ -12,11 +12,6 @@ const SIMILAR: f64 = 0.7;
 /// How many pages of names are compared, of 1,000 each.
 const PAGES: usize = 10;
 
-/// Fails if there is no such queue. It asks for a page behind all jobs: every release has that call, and the audit log notes no read.
-async fn find(client: &Client, queue: &str) -> Result<(), CallError> {
-    client.list_items(queue, None, 1, Some(&i64::MAX.to_string())).await.map(drop)
-}
-
 /// Changes the settings of a queue that exists. `Client::update_queue` would make one.
 ///
 /// # Errors
@@ -26,8 +21,7 @@ pub(super) async fn set(
     queue: &str,
     update: QueueUpdate,
 ) -> Result<QueueInfo, CallError> {
-    find(client, queue).await?;
-    client.update_queue(queue, update).await.map(|set| set.answer)
+    client.update_queue(queue, update.must_exist(true)).await.map(|set| set.answer)
 }
 
 /// Tells why a call about a queue failed, and who deleted it or which queue can have been meant; gives the exit code.
@@ -55,7 +49,7 @@ pub(super) async fn failed(
 
 /// Tells a person who waits for the jobs of a queue that there is no such queue.
 pub(super) async fn tell_if_missing(client: &Client, queue: &str, tell: impl Fn(&str)) {
-    if find(client, queue).await.is_err_and(|error| is_missing(&error)) {
+    if client.get_queue(queue).await.is_err_and(|error| is_missing(&error)) {
         let meant = nearest(client, queue).await;
         let meant = meant.map(|meant| format!("; did you mean {}?", named(&meant)));
         tell(&format!("there is no queue {} yet{}", named(queue), meant.unwrap_or_default()));
@@ -98,7 +92,7 @@ async fn best(client: &Client, least: f64, likeness: impl Fn(&str) -> f64) -> Op
     let mut best = (least, None);
     let mut next = None;
     for _ in 0..PAGES {
-        let page = client.list_queues("", 1_000, next.as_deref()).await.ok()?.answer;
+        let page = client.describe_queues("", 1_000, next.as_deref()).await.ok()?.answer;
         for queue in page.entries {
             let likeness = likeness(&queue.name);
             if likeness > best.0 {

@@ -23,13 +23,13 @@ pub(super) struct ItemArguments {
     #[arg(long, value_name = "NAME", value_parser = short_text)]
     group: Option<String>,
 
-    /// Deduplication key: skip the job if one with this key waits in the queue. See also `ftqueue set --keep-keys`
+    /// Deduplication key: skip the job if one of its task or topic with this key waits in the queue. See also `ftqueue set --keep-keys`
     #[arg(long, value_name = "KEY", value_parser = short_text)]
     pub(super) key: Option<String>,
 
-    /// The scope of --key, such as a task or a topic. Jobs of two different scopes neither skip nor replace each other
+    /// The scope of --key. Jobs of two different scopes neither skip nor replace each other [default: the topic, or else the header `task`]
     #[arg(long, value_name = "SCOPE", value_parser = short_text, requires = "key")]
-    pub(super) key_scope: Option<String>,
+    key_scope: Option<String>,
 
     /// Debounce: remove the job that waits with this key, if it was sent with --replace too
     #[arg(long, requires = "key")]

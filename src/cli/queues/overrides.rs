@@ -126,9 +126,8 @@ impl OverrideArguments {
 
 /// A line for each override, with the value that returns when it is cleared.
 pub(super) fn lines(queue: &QueueInfo) -> Vec<String> {
-    let Some((overrides, policy)) = queue.overrides().zip(queue.policy()) else {
-        return Vec::new();
-    };
+    let Some(overrides) = queue.overrides() else { return Vec::new() };
+    let policy = queue.policy();
     let (paused, lease, max_attempts) = (queue.paused, queue.lease, queue.max_attempts);
     let held = Values { paused, lease, max_attempts, policy, dead_queue: queue.dead_queue() };
     let beneath = Values {

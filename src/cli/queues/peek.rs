@@ -11,11 +11,12 @@ use super::json::{ItemRecord, since_1970};
 use super::letters::Places;
 use super::tables::table;
 use super::tasks::hint_at_events;
+use super::visits::visit_all;
 use super::{Caller, flows, named, names, print, queue_name, tell};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
 use crate::cli::output::utc::utc;
-use crate::client::{CallError, Filter, ItemState, Job, JobSource};
+use crate::client::{CallError, Filter, ItemState, Job, JobSource, Target};
 use crate::model::text::{beginning, set_apart, shown, shown_apart};
 
 /// The most jobs of a page.
@@ -31,7 +32,7 @@ const DETAILS: usize = 4;
 Lists jobs by id and changes nothing. A long body is cut; --json has all of it. With --id or --key alone, \
 the exit code is 1 if there is no such job. `ftqueue events` also finds finished jobs.
 
---key finds the jobs of all tasks, as `ftqueue purge --key` does. For a key without a scope, --key --json prints only the newest job.
+--key finds the jobs of all tasks, unless you add --task.
 
 With --id or a filter, it also finds the jobs of NAME in its dead-letter queue. It lists them last, as dead and with their old ids.
 
@@ -201,26 +202,20 @@ async fn list(
     }
     let one = match (item_id, filter.simple()) {
         (Some(id), _) => Some(caller.client.get_job(queue, *id).await),
-        (None, Some(Simple::Key(key))) => Some(caller.client.get_job_by_key(queue, key).await),
+        (None, Some(Simple::Key(key))) => {
+            Some(caller.client.get_job(queue, Target::Key(key)).await)
+        }
         (None, _) => None,
     };
-    // Scripts for 0.5.0 expect one record for a key: the newest. Their keys have no scopes.
-    let is_single = |job: &Job| item_id.is_some() || caller.json && job.key_scope().is_none();
     let missing = match one {
-        Some(Ok(found)) if is_single(&found.answer) => {
-            return show(&found.answer).map(|()| Ok(false));
-        }
+        Some(Ok(found)) if item_id.is_some() => return show(&found.answer).map(|()| Ok(false)),
         Some(Err(error)) if error.reason() == "ITEM_NOT_FOUND" => Some(error),
         Some(Err(error)) => return Ok(Err(error)),
         Some(Ok(_)) | None => None,
     };
     let (mut left, mut wanted) = (*limit, filter.for_items(&[]));
     if missing.is_none() {
-        let search = match filter.simple() {
-            Some(Simple::All | Simple::State(_)) => Search::State(filter.state()),
-            Some(Simple::Key(_)) | None => Search::Filter(&wanted),
-        };
-        let more = pages(caller, queue, search, &mut left, &mut show).await?;
+        let more = pages(caller, queue, &wanted, &mut left, &mut show).await?;
         if !filter.includes_letters() || !matches!(more, Ok(false)) {
             return Ok(more);
         }
@@ -231,23 +226,19 @@ async fn list(
     };
     wanted.0.source_ids.extend(item_id);
     for (place, wanted) in places.searches(&wanted) {
-        let search = Search::Filter(&wanted);
-        if missing.is_some() && (item_id.is_some() || caller.json) {
-            let (mut newest, mut all) = (None, u32::MAX);
-            let keep = |job: &Job| {
-                newest = Some(job.clone());
-                Ok(())
-            };
-            if let Err(error) = pages(caller, &place.queue, search, &mut all, keep).await? {
+        // A queue that was deleted and made again gives out the same ids.
+        if item_id.is_some() {
+            let mut newest = None;
+            let keep = |job: &Job| newest = Some(job.clone());
+            if let Err(error) = visit_all(&caller.client, &place.queue, &wanted, keep).await {
                 return Ok(Err(error));
             }
             match newest {
-                Some(job) if is_single(&job) => return show(&job).map(|()| Ok(false)),
-                Some(_) => {}
+                Some(job) => return show(&job).map(|()| Ok(false)),
                 None => continue,
             }
         }
-        let more = pages(caller, &place.queue, search, &mut left, &mut show).await?;
+        let more = pages(caller, &place.queue, &wanted, &mut left, &mut show).await?;
         if !matches!(more, Ok(false)) {
             return Ok(more);
         }
@@ -269,7 +260,7 @@ async fn children(
     };
     let (mut left, wanted) = (*limit, filter.for_items(&[]).parent(queue, id));
     for queue in queues.iter().flatten() {
-        match pages(caller, queue, Search::Filter(&wanted), &mut left, &mut show).await? {
+        match pages(caller, queue, &wanted, &mut left, &mut show).await? {
             Ok(false) => {}
             Err(error) if error.reason() == "QUEUE_NOT_FOUND" => {}
             Err(error) if error.reason() == "RIGHT_MISSING" => {
@@ -282,33 +273,18 @@ async fn children(
     Ok(queues.map(|_| false))
 }
 
-/// Replicas before 0.4.0 can only list by state.
-#[derive(Clone, Copy)]
-enum Search<'a> {
-    State(Option<ItemState>),
-    Filter(&'a Filter),
-}
-
 /// The same for up to `left` jobs of one queue.
 async fn pages(
     caller: &Caller,
     queue: &str,
-    search: Search<'_>,
+    filter: &Filter,
     left: &mut u32,
     mut show: impl FnMut(&Job) -> io::Result<()>,
 ) -> io::Result<Result<bool, CallError>> {
     let mut next = None;
     loop {
         let size = (*left).clamp(1, PAGE);
-        let page = match search {
-            Search::State(state) => {
-                caller.client.list_jobs(queue, state, size, next.as_deref()).await
-            }
-            Search::Filter(filter) => {
-                caller.client.find_jobs(queue, filter, size, next.as_deref()).await
-            }
-        };
-        let page = match page {
+        let page = match caller.client.find_jobs(queue, filter, size, next.as_deref()).await {
             Ok(page) => page.answer,
             Err(error) => return Ok(Err(error)),
         };

@@ -170,9 +170,9 @@ impl PolicyArguments {
     }
 }
 
-/// What differs from the policy of a new queue, a phrase for each. Scripts compare these, so they keep their released words.
+/// What differs from the policy of a new queue, a phrase for each.
 pub(super) fn phrases(queue: &QueueInfo) -> Vec<String> {
-    let Some(policy) = &queue.policy() else { return Vec::new() };
+    let policy = &queue.policy();
     let Policy {
         max_items,
         max_bytes,
@@ -191,7 +191,7 @@ pub(super) fn phrases(queue: &QueueInfo) -> Vec<String> {
     let jitter = if policy.retry_jitter { " with jitter" } else { "" };
     let plural = if max_items == 1 { "" } else { "s" };
     let phrases = [
-        (max_items > 0).then(|| format!("at most {max_items} item{plural}")),
+        (max_items > 0).then(|| format!("at most {max_items} job{plural}")),
         (max_bytes > 0).then(|| format!("at most {}", ByteSize(max_bytes))),
         (max_leased > 0).then(|| format!("{max_leased} at a time")),
         match policy.max_leased_per_group {
@@ -207,9 +207,9 @@ pub(super) fn phrases(queue: &QueueInfo) -> Vec<String> {
             .then(|| format!("retries after {first}{growth}{jitter}")),
         (!keep_keys.is_zero()).then(|| format!("keys kept for {}", format_length(keep_keys))),
         (!key_window.is_zero()).then(|| format!("key window {}", format_length(key_window))),
-        queue.dead_queue().map(|name| format!("dead queue {}", named(name))),
-        (!keep_dead.is_zero()).then(|| format!("dead items kept for {}", format_length(keep_dead))),
-        (!max_age.is_zero()).then(|| format!("items removed after {}", format_length(max_age))),
+        queue.dead_queue().map(|name| format!("dead-letter queue {}", named(name))),
+        (!keep_dead.is_zero()).then(|| format!("dead jobs kept for {}", format_length(keep_dead))),
+        (!max_age.is_zero()).then(|| format!("jobs removed after {}", format_length(max_age))),
         (!max_idle.is_zero()).then(|| format!("deleted if idle for {}", format_length(max_idle))),
     ];
     phrases.into_iter().flatten().collect()

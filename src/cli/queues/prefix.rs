@@ -14,7 +14,7 @@ use super::{Caller, interruptible, jobs, named, print, queue_name, tell, workers
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
 use crate::cli::output::paste::quoted_visibly;
-use crate::client::{CallError, Client, Overrides, Queue, QueueInfo, QueueUpdate};
+use crate::client::{CallError, Client, Overrides, QueueInfo, QueueUpdate};
 use crate::model::operation::work::limits::{MAX_NAME, PAUSED_BEFORE};
 use crate::model::operation::{RESULTS, is_internal, prefix_of};
 
@@ -73,7 +73,7 @@ pub(super) struct Prefix {
 /// A queue's name, and how many jobs it has.
 type Found = (String, u64);
 
-fn with_jobs(queues: Vec<Queue>) -> Vec<Found> {
+fn with_jobs(queues: Vec<QueueInfo>) -> Vec<Found> {
     queues.into_iter().map(|it| (it.name, it.ready + it.leased + it.delayed + it.dead)).collect()
 }
 
@@ -108,14 +108,14 @@ impl Prefix {
     }
 
     /// Its queues by name. Those of results come last, because a caller can lack the permission to delete them.
-    async fn find(&self, client: &Client, with_results: bool) -> Result<Vec<Queue>, CallError> {
+    async fn find(&self, client: &Client, with_results: bool) -> Result<Vec<QueueInfo>, CallError> {
         let of_results = format!("{RESULTS}{}", self.start);
         let of_results = (with_results && of_results.len() <= MAX_NAME).then_some(of_results);
         let mut found = BTreeMap::new();
         for start in [Some(self.start.clone()), of_results].into_iter().flatten() {
             let mut next: Option<String> = None;
             loop {
-                let page = client.list_queues(&start, 1_000, next.as_deref()).await?.answer;
+                let page = client.describe_queues(&start, 1_000, next.as_deref()).await?.answer;
                 for it in page.entries {
                     let is_own = self.has(&it.name);
                     if is_own || with_results && self.has_source_of(&it.name) {
@@ -134,7 +134,7 @@ impl Prefix {
     /// Its queues. It creates those that have a worker but have had no job, because a pause must hold their first one too.
     async fn find_or_create(&self, client: &Client) -> Result<Vec<Found>, CallError> {
         let existing = self.find(client, false).await?;
-        for Queue { name, .. } in existing.iter().filter(|it| it.paused) {
+        for QueueInfo { name, .. } in existing.iter().filter(|it| it.paused) {
             tell(&format!(
                 "warning: {} is paused already, and `resume --prefix` also resumes it, unless an override pauses it",
                 named(name)

@@ -6,7 +6,7 @@ use clap::Args;
 
 use super::bulk::{Bulk, ConsentArguments, jobs_in};
 use super::filter::{FILTER, FilterArguments, Simple};
-use super::letters::{self, Places, left_in};
+use super::letters::{self, Places};
 use super::manage::QueueArguments;
 use super::tasks::hint_at_events;
 use super::{flows, interruptible, jobs, retry_failed, tell};
@@ -25,13 +25,13 @@ waits until its failure handler has ended. A dead handler is then outdated, and 
 --failed retries what has failed, wherever it lies: dead jobs, dead letters, and the failed descendants of those jobs in any queue. It \
 revives no job that was cancelled or has expired. Ids or a filter narrow it down.
 
-Without --failed, ids or a filter, it takes all dead jobs in the queue, also cancelled and expired ones, but no dead letters. Otherwise \
-it also moves dead letters back: those of NAME, and those in NAME. They get new ids.
+Without --failed, ids or a filter, it takes all dead jobs, also cancelled and expired ones. It moves dead letters back: those of NAME, \
+and those in NAME. They get new ids. If --key finds jobs of several tasks, it asks first, unless you add --task.
 
 With --now, jobs that wait for their retry or their due time become ready too, and so do flows that sleep. Without ids or a filter, it asks \
 first, and also if a filter other than --key finds such a flow; a script must pass --yes.
 
---with-children and --from-start take ids, or --key for the newest job with that key. With any other filter, --with-children \
+--with-children and --from-start take ids, or --key and perhaps --task for the newest such job. With any other filter, --with-children \
 retries the flows of the dead parents that it finds, and no other job.
 
 Examples:
@@ -116,6 +116,11 @@ async fn retry_chosen(mut bulk: Bulk<'_>, arguments: &RetryArguments) -> io::Res
         return Ok(Exit::Usage);
     }
     let named = Selection::from_iter(arguments.ids.iter().copied());
+    // A key names a flow in any state.
+    let taken = if with_children || from_start { &[] } else { states };
+    if let Some(exit) = bulk.refused_for_key((filter, taken), consent).await? {
+        return Ok(exit);
+    }
     if failed {
         if let Some(why) = filter.contradiction() {
             tell(why);
@@ -131,11 +136,7 @@ async fn retry_chosen(mut bulk: Bulk<'_>, arguments: &RetryArguments) -> io::Res
     let is_all = matches!(filter.simple(), Some(Simple::All | Simple::State(_)));
     // This changes nothing, so a signal may end the process.
     let prepared = async {
-        let is_plain = filter.simple() == Some(Simple::All) && named.ids().is_empty();
-        if filter.state() == Some(Delayed)
-            || filter.contradiction().is_some()
-            || is_plain && bulk.caller.json
-        {
+        if filter.state() == Some(Delayed) || filter.contradiction().is_some() {
             return Ok(Vec::new());
         }
         let (mut places, wanted) =
@@ -147,14 +148,7 @@ async fn retry_chosen(mut bulk: Bulk<'_>, arguments: &RetryArguments) -> io::Res
         {
             warn_of_revivals(&bulk, &wanted).await?;
         }
-        if !is_plain {
-            return places.select(&bulk.caller, &wanted, named.ids()).await;
-        }
-        // Scripts for 0.4.0 rely on a plain retry to leave these alone.
-        for place in places.all.iter().filter(|it| it.count > 0) {
-            tell(&format!("{}: --failed also retries dead letters", left_in(place, place.count)));
-        }
-        Ok(Vec::new())
+        places.select(&bulk.caller, &wanted, named.ids()).await
     };
     bulk.letters = match prepared.await {
         Ok(letters) => letters,
@@ -178,7 +172,7 @@ async fn retry_chosen(mut bulk: Bulk<'_>, arguments: &RetryArguments) -> io::Res
             .await;
     }
     // A sleep is part of its job's work, and nothing undoes its end.
-    let is_broad = now && !is_all && !matches!(filter.simple(), Some(Simple::Key(_)));
+    let is_broad = now && !is_all && filter.naming_key().is_none();
     let sleeps = match is_broad && !consent.yes && filter.contradiction().is_none() {
         true => flows::any_sleeps(&bulk, &filter.for_items(&[Delayed])).await,
         false => Ok(false),
@@ -196,11 +190,8 @@ async fn retry_chosen(mut bulk: Bulk<'_>, arguments: &RetryArguments) -> io::Res
 async fn warn_of_revivals(bulk: &Bulk<'_>, filter: &Filter) -> Result<(), CallError> {
     let mut kinds = Vec::new();
     for (cause, word) in [(Cause::Cancelled, "cancelled"), (Cause::Expired, "expired")] {
-        let count =
-            match bulk.caller.client.select_jobs(bulk.queue, &filter.clone().cause(cause)).await {
-                Err(error) if error.failure().is_unknown_method() => return Ok(()),
-                selected => selected?.ids().len(),
-            };
+        let filter = filter.clone().cause(cause);
+        let count = bulk.caller.client.select_jobs(bulk.queue, &filter).await?.ids().len();
         kinds.extend((count > 0).then(|| format!("{count} {word}")));
     }
     if !kinds.is_empty() {
@@ -212,7 +203,7 @@ async fn warn_of_revivals(bulk: &Bulk<'_>, filter: &Filter) -> Result<(), CallEr
     Ok(())
 }
 
-/// Retries these dead jobs, or all. That works with replicas of earlier releases, and without the right `read`.
+/// Retries these dead jobs, or all. That works without the permission `read`.
 async fn retry_dead(bulk: &Bulk<'_>, ids: &[u64]) -> io::Result<Exit> {
     let (client, queue, mut retried) = (&bulk.caller.client, bulk.queue, 0);
     let mut is_any_delayed = false;
@@ -229,7 +220,7 @@ async fn retry_dead(bulk: &Bulk<'_>, ids: &[u64]) -> io::Result<Exit> {
             client.retry_all(queue, note).await?;
         }
         for ids in ids.chunks(MAX_IDS) {
-            retried += u64::from(client.retry_items(queue, ids).await?.answer);
+            retried += u64::from(client.retry_some(queue, ids).await?);
         }
         letters::retry(&bulk.caller, &bulk.letters, |more| retried += more).await
     };
@@ -254,7 +245,7 @@ workers notice within about 2 seconds. Other workers notice when they next renew
 An id can be that of a running, waiting or failed job, also of a dead letter. A filter finds running jobs, unless it has --state or --waiting. It asks first; a script \
 must pass --yes. `ftqueue workers` shows which jobs run longest. A filter leaves out failure handlers, unless --task names them.
 
---with-children takes ids, or --key for all jobs with that key, and then does not ask. With any other filter, it cancels the \
+--with-children takes ids, or --key and perhaps --task for all such jobs. It then asks only if they are of several tasks. With any other filter, it cancels the \
 running and waiting jobs that it finds, with their descendants.
 
 Examples:
@@ -298,6 +289,11 @@ pub(super) async fn cancel(arguments: CancelArguments) -> io::Result<Exit> {
         return Ok(Exit::Usage);
     }
     if with_children {
+        if filter.naming_key().is_some()
+            && let Some(exit) = bulk.refused_for_key((&filter, &[]), consent).await?
+        {
+            return Ok(exit);
+        }
         let how = (FlowAction::Cancel, &[Leased, Ready, Delayed][..]);
         return flows::change_chosen(&bulk, how, (&ids, &filter), consent).await;
     }

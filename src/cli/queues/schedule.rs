@@ -12,6 +12,7 @@ use serde_json::json;
 use tokio::task::spawn_blocking;
 
 use super::json::{ScheduleRecord, since_1970};
+use super::key::{NO_SCOPE, scope_of};
 use super::options::{ItemArguments, short_text};
 use super::schedule_body::BodyArguments;
 use super::tables::table;
@@ -54,7 +55,6 @@ enum ScheduleCommand {
     /// List the schedules of a queue, or of all queues
     List(ListArguments),
     /// Send a schedule's job now, and print its id. The schedule's times stay as they are
-    #[command(alias = "run")]
     Fire(NamedSchedule),
     /// Delete a schedule. Jobs that it has sent stay in the queue
     Delete(NamedSchedule),
@@ -108,7 +108,7 @@ again. Use --key so that jobs do not pile up while no worker runs, and --group s
 If neither day field begins with *, a day must match one of them. Otherwise it must match both, as in crontab. L is the last day \
 of a month, MON#1 its first Monday, and FRI#L its last Friday.
 
-An interval has hours, minutes and seconds, as in '@every 1h30m', from 1 s to 366 days. It fires at its multiples since 1970, in any \
+An interval is written as for --delay, as in '@every 1h30m' or '@every 300d', from 1 s to 366 days. It fires at its multiples since 1970, in any \
 time zone.
 
 Examples:
@@ -247,13 +247,19 @@ async fn fire(NamedSchedule { of, name }: &NamedSchedule) -> io::Result<Exit> {
     };
     let Schedule { body, headers, group, priority, key, key_scope, ttl, max_age, .. } = schedule;
     let (key, scope) = (key.unwrap_or_default(), key_scope.unwrap_or_default());
-    if !key.is_empty() {
-        // The last firing's kept key must not skip this one. Without the right for that, the send tells of a skip.
-        caller.client.free_scoped_key(queue, &key, &scope).await.ok();
-    }
     let job = NewJob::new(body).group(group.unwrap_or_default()).priority(priority).key(&key);
     let job = max_age.into_iter().fold(job.key_scope(scope), NewJob::max_age);
     let job = headers.into_iter().fold(job, |job, (key, value)| job.header(key, value));
+    if !key.is_empty() {
+        // The last firing's kept key must not skip this one. Without the right for that, the send tells of a skip.
+        // An empty scope would free the keys of all tasks.
+        let scope = scope_of(&job.0, None);
+        caller
+            .client
+            .free_key(queue, &key, if scope.is_empty() { NO_SCOPE } else { &scope })
+            .await
+            .ok();
+    }
     // A schedule's jobs expect a due time. The shortest delay takes it from the cluster's clock, not from this machine's.
     let job = ttl.into_iter().fold(job, NewJob::ttl).delay(Duration::from_millis(1));
     match caller.client.send_jobs(queue, [job]).await {

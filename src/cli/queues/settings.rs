@@ -14,7 +14,7 @@ use super::prefix::{self, Target, TargetArguments};
 use super::{Caller, letters, named, names, tell, workers};
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::positive_duration;
-use crate::client::{QueueInfo, QueueSettings, QueueUpdate};
+use crate::client::{QueueInfo, QueueUpdate};
 use crate::model::text::{shown, shown_apart};
 
 /// The arguments of `set`.
@@ -116,13 +116,14 @@ pub(super) async fn set(arguments: SetArguments) -> io::Result<Exit> {
         // A plain change is one of the values beneath the overrides.
         let policy_of = |it: QueueInfo| {
             let beneath = it.overrides().filter(|_| !overrides.is_override);
-            beneath.map(|it| it.policy).or_else(|| it.policy())
+            beneath.map_or_else(|| it.policy(), |it| it.policy)
         };
-        if let Some(present) = present.and_then(policy_of) {
+        if let Some(present) = present.map(policy_of) {
             policy.keep_bursts(&present);
         }
     }
-    let update = policy.apply(QueueSettings { paused: None, lease, max_attempts }.into());
+    let update = lease.into_iter().fold(QueueUpdate::default(), QueueUpdate::lease);
+    let update = policy.apply(max_attempts.into_iter().fold(update, QueueUpdate::max_attempts));
     let update = annotations.into_iter().fold(update, |it, (key, value)| it.annotation(key, value));
     let update = remove_annotations.into_iter().fold(update, QueueUpdate::remove_annotation);
     let update = on_failure.into_iter().fold(update, |it, task| it.on_failure(task, true));
@@ -157,7 +158,7 @@ pub(super) async fn set(arguments: SetArguments) -> io::Result<Exit> {
                     "note: if a task's code has lower max attempts, its workers still stop there",
                 );
             }
-            if let Some(note) = queue.policy().and_then(|it| policy.note_on_groups(&it)) {
+            if let Some(note) = policy.note_on_groups(&queue.policy()) {
                 caller.hint(&format!("note: {note}"));
             }
             let is_hidden = !overrides.is_override && overrides::warn_if_hidden(&queue, &changed);

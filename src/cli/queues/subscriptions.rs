@@ -64,10 +64,14 @@ pub(crate) struct SubscribeArguments {
 /// Runs `subscribe`.
 pub(super) async fn subscribe(arguments: SubscribeArguments) -> io::Result<Exit> {
     let PatternArguments { queue, pattern, connection, output } = arguments.subscription;
+    // The queue would miss the events that it is meant for, and nothing would tell.
+    if let Some(why) = TopicPattern::new(&pattern).and_then(|it| it.warning()) {
+        tell(&why);
+        return Ok(Exit::Usage);
+    }
     let (caller, lossy) = (Caller::new(&connection, output), arguments.lossy);
     match caller.client.subscribe(&queue, NewSubscription::new(&pattern).lossy(lossy)).await {
         Ok(created) => {
-            warn_of(&pattern);
             let kind = if lossy { ", lossy" } else { "" };
             let text = format!("{} subscribes to {}{kind}", named(&queue), shown_apart(&pattern));
             let record = json!({ "queue": queue, "pattern": pattern, "lossy": lossy, "created": created.answer });
@@ -238,7 +242,7 @@ pub(super) async fn all(
     }
 }
 
-/// The prefixes whose quotas may refuse a call. An older replica has no quotas, and fails this call.
+/// The prefixes whose quotas may refuse a call.
 async fn near_quota(client: &Client) -> BTreeSet<String> {
     let all = client.read(ListResourcesRequest { limit: 1 }).await.unwrap_or_default().resources;
     let of_size = all.into_iter().filter(|it| matches!(&*it.name, "memory" | "disk"));
@@ -265,9 +269,9 @@ async fn fills(
 
 async fn fill(client: Client, name: String) -> Result<Option<Fill>, CallError> {
     let Some(queue) = client.describe_queue(&name).await? else { return Ok(None) };
-    let (max_items, max_bytes) = queue.policy().map_or((0, 0), |it| (it.max_items, it.max_bytes));
+    let (max_items, max_bytes) = (queue.policy().max_items, queue.policy().max_bytes);
     let items = queue.ready + queue.leased + queue.delayed + queue.dead;
-    let bytes = queue.bytes().unwrap_or_default();
+    let bytes = queue.bytes();
     let reaches = |held: u64, most: u64| most > 0 && held >= most;
     let mut at_limit = reaches(items, max_items) || reaches(bytes, max_bytes);
     // A queue below its limit can still lack the room for a whole batch. The monitor has seen such refusals.

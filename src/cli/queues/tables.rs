@@ -16,7 +16,7 @@ use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
 use crate::cli::output::screen::fit;
 use crate::cli::stop::signals::Signals;
-use crate::client::Queue;
+use crate::client::QueueInfo;
 use crate::model::operation::is_internal;
 use crate::net::proto::ListQueueStatusesRequest;
 
@@ -130,7 +130,7 @@ async fn show_queues(caller: &Caller, arguments: &QueuesArguments) -> io::Result
                 for line in overrides::lines(&queue).into_iter().chain(letters) {
                     notes += &format!("\n{}: {line}", named(&queue.name));
                 }
-                queues.push(Queue::from(queue));
+                queues.push(queue);
             }
         }
         if next.is_some() && queues.len() < MOST as usize {
@@ -150,7 +150,7 @@ async fn show_queues(caller: &Caller, arguments: &QueuesArguments) -> io::Result
     }
 }
 
-fn queues_table(queues: &[Queue], motions: &HashMap<String, Motion>) -> Table {
+fn queues_table(queues: &[QueueInfo], motions: &HashMap<String, Motion>) -> Table {
     let header = ["name", "ready", "leased", "delayed", "dead", "age", "in/s", "out/s", "note"];
     let mut table = table(&header, 1..8);
     // If the width does not suffice, names and notes are wrapped, never numbers.
@@ -190,16 +190,18 @@ mod tests {
 
     #[test]
     fn a_table_has_80_columns_at_most_whatever_the_names() {
-        let queue = |name: &str, items| Queue {
-            name: name.to_owned(),
-            id: 1,
-            paused: true,
-            lease: Duration::from_secs(60),
-            max_attempts: 20,
-            ready: items,
-            leased: items,
-            delayed: items,
-            dead: items,
+        let queue = |name: &str, items| {
+            QueueInfo::from(crate::net::proto::Queue {
+                name: name.to_owned(),
+                paused: true,
+                lease_duration: Duration::from_secs(60).try_into().ok(),
+                max_attempts: 20,
+                ready: items,
+                leased: items,
+                delayed: items,
+                dead: items,
+                ..Default::default()
+            })
         };
         let long = "n".repeat(100);
         let shown =

@@ -31,7 +31,7 @@ Examples:
   ftqueue timeline
   ftqueue timeline mail --json | jq 'select(.kind == \"purged\")'")]
 pub(crate) struct TimelineArguments {
-    /// Only this queue, which can be deleted or internal
+    /// Only this queue, which can be deleted or internal, and the purges of its dead-letter queue
     #[arg(value_name = "NAME", value_parser = queue_name)]
     queue: Option<String>,
 
@@ -49,8 +49,7 @@ pub(crate) struct TimelineArguments {
 pub(super) async fn run(arguments: TimelineArguments) -> io::Result<Exit> {
     let caller = Caller::new(&arguments.connection, arguments.output);
     let queue = arguments.queue.unwrap_or_default();
-    // Scripts for 0.5.0 expect only the queue that they name.
-    let places = match caller.json || queue.is_empty() {
+    let places = match queue.is_empty() {
         true => Vec::new(),
         false => places_of_letters(&caller.client, &queue).await,
     };
@@ -81,10 +80,10 @@ pub(super) async fn run(arguments: TimelineArguments) -> io::Result<Exit> {
         let [name, source] = [&loss.queue, &queue].map(|it| quoted_visibly(it));
         caller.hint(&match places.contains(&loss.queue) {
             true => format!(
-                "{name} holds the dead letters of {source}. If it lost any, get them back from a backup:\n  ftqueue export {name} --source {source} --backup FILE --purged > jobs.jsonl\n  ftqueue import {source} jobs.jsonl --dead --events stop"
+                "{name} holds the dead letters of {source}. If it lost any, get them back from a backup:\n  ftqueue export {name} --source {source} --backup FILE --purged > jobs.jsonl\n  ftqueue import {source} jobs.jsonl --dead"
             ),
             false => format!(
-                "to get the jobs of {name} back from a backup:\n  ftqueue export {name} --backup FILE --purged > jobs.jsonl\n  ftqueue import {name} jobs.jsonl --events stop"
+                "to get the jobs of {name} back from a backup:\n  ftqueue export {name} --backup FILE --purged > jobs.jsonl\n  ftqueue import {name} jobs.jsonl"
             ),
         });
         if loss.kind == "deleted" {
@@ -95,12 +94,10 @@ pub(super) async fn run(arguments: TimelineArguments) -> io::Result<Exit> {
     Ok(Exit::Ok)
 }
 
-/// The deletions of queues with this name that the caller may see, newest first. Replicas of 0.4.0 know of none.
+/// The deletions of queues with this name that the caller may see, newest first.
 pub(super) async fn deletions(client: &Client, queue: &str) -> Result<Vec<QueueAction>, CallError> {
-    match read(client, (queue, &[]), MOST).await {
-        Err(error) if error.reason() == "METHOD_UNKNOWN" => Ok(Vec::new()),
-        list => Ok(list?.actions.into_iter().filter(|it| it.kind == "deleted").collect()),
-    }
+    let list = read(client, (queue, &[]), MOST).await?;
+    Ok(list.actions.into_iter().filter(|it| it.kind == "deleted").collect())
 }
 
 /// The last deletion of a queue, for a hint. It asks about all queues, because that is denied to nobody.

@@ -3,7 +3,7 @@
 //! The transaction that deletes the batches in flight and claims the next ones begins before their responses. It commits only
 //! once all are stored. So the table goes through the same states as if the transaction had begun then.
 //!
-//! Naming batches ahead would be simpler, but not safe. After a refusal, a relay of 0.5.0 would send them out of order.
+//! Naming batches ahead would be simpler, but not safe. After a refusal, another relay could send them out of order.
 
 use std::mem::take;
 use std::pin::pin;

@@ -77,10 +77,6 @@ fn why_none(told: &[StatusResponse], mut failures: Vec<(Endpoint, Failure)>) -> 
     if let Some(at) = failures.iter().position(|(_, it)| it.cause == FailureCause::Replica) {
         return failures.swap_remove(at).1.into();
     }
-    if told.iter().any(|status| status.reason != "JOINING") {
-        let message = "the replicas run a version before 0.3.0: upgrade all of them first";
-        return stopped(Exit::Refused, "UPGRADE_UNDER_WAY", message.to_owned());
-    }
     if !told.is_empty() {
         let message = "only replicas that wait to be added answer: name the cluster's present replicas in --endpoints";
         return stopped(Exit::Unreachable, "JOINING", message.to_owned());

@@ -52,7 +52,7 @@ impl Folder {
             Self { path: path::absolute(path)?, written: Vec::new(), no_sqs_key: None };
         folder.add_certificates(names).map_err(io::Error::other)?;
         folder.add_secrets(&new_key()?, &new_token(random()?)).map_err(io::Error::other)?;
-        // No error: a directory of an earlier release is complete without this key, and can be read-only by now.
+        // No error: only --sqs needs this key, and a directory that has the rest can be read-only by now.
         let failed = folder.add(SQS_KEY, &format!("{}\n", new_key()?)).err();
         folder.no_sqs_key = failed.map(|why| format!("{why}. Only --sqs needs this file"));
         Ok(folder)

@@ -65,7 +65,6 @@ pub(crate) struct StatusArguments {
     /// The replicas, or a load balancer before them, as HOST:PORT
     #[arg(
         long,
-        alias = "endpoint",
         env = "FTQUEUE_ENDPOINTS",
         value_name = "HOST:PORT,…",
         value_delimiter = ',',
@@ -98,7 +97,7 @@ pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
     let source = asked.iter().find(|(_, answer)| answer.as_ref().is_ok_and(|it| it.serving));
     let (queues, pauses, (blocked, unsearched)) = match source {
         Some((endpoint, Ok(replica))) => {
-            let options = ClientOptions::default().timeout(TIMEOUT);
+            let options = ClientOptions::default().without_release_check().timeout(TIMEOUT);
             let client =
                 Client::new([endpoint.clone()], options.credentials(arguments.credentials.get()));
             let queues = queues::ask(&client).await;

@@ -102,7 +102,7 @@ def security(checks):
 
 
 def stop(checks):
-    for seconds, hook, grace in [(1000000, ["/ftqueue", "health", "--until-spare=1000000s"], 1000600), (0, None, 600)]:
+    for seconds, hook, grace in [(1000000, ["/ftqueue", "health", "--require-spare=1000000s"], 1000600), (0, None, 600)]:
         release = Release({"stopWaitSeconds": seconds})
         seen = (release.container.get("lifecycle"), release.pod["terminationGracePeriodSeconds"])
         checks.equal(f"a pod waits for {seconds} s", seen, (hook and {"preStop": {"exec": {"command": hook}}}, grace))

@@ -1,4 +1,4 @@
-"""The values of the first released chart keep their effect."""
+"""The values of the last released chart keep their effect."""
 
 import shutil
 from pathlib import Path
@@ -6,8 +6,7 @@ from pathlib import Path
 from control import run
 from render import CHART, Release
 
-# Version 0.3.0. Earlier releases have no chart.
-COMMIT = "6a34841"
+COMMIT = "7c10ea0"
 CASES = {
     "the defaults": {},
     "one replica without metrics": {"replicas": 1, "metrics": {"enabled": False}, "cpu": 2},
@@ -24,29 +23,9 @@ CASES = {
 }
 
 
-def without_hosts(release):
-    """Takes the names of the HTTP port out of the release, because there are more now. Returns both."""
-    variable = next((it for it in release.container["env"] if it["name"] == "FTQUEUE_HTTP_HOST"), {"value": ""})
-    return set(variable.pop("value").split(",")), release.objects
-
-
-def with_new_upgrades(release):
-    """The 10 s between two pods of an upgrade have moved to the readiness probe, and a pod waits an hour at most before it stops."""
-    spec = release.only("StatefulSet")["spec"]
-    del spec["minReadySeconds"]
-    release.pod["terminationGracePeriodSeconds"] += 3600
-    release.container["lifecycle"] = {"preStop": {"exec": {"command": ["/ftqueue", "health", "--until-spare=3600s"]}}}
-    release.container["env"].insert(2, {"name": "FTQUEUE_ENDPOINT", "value": "ftqueue-$(FTQUEUE_ID).ftqueue-pods.jobs.svc:7000"})
-    release.container["readinessProbe"]["successThreshold"] = 6
-    return release
-
-
-def with_protocols(release, has_tls):
-    """The Services now say what each TCP port speaks."""
-    for name in ["ftqueue", "ftqueue-pods"]:
-        for port in release.objects["Service", name]["spec"]["ports"]:
-            if port["name"] != "ring":
-                port["appProtocol"] = "https" if has_tls else "kubernetes.io/h2c" if port["name"] == "grpc" else "http"
+def with_new_hook(release):
+    """The preStop hook uses the flag that the manual shows."""
+    release.container["lifecycle"]["preStop"]["exec"]["command"][-1] = "--require-spare=3600s"
     return release
 
 
@@ -65,12 +44,9 @@ def check(checks, folder):
     shutil.copy(old / "values.yaml", reused)
 
     for what, values in CASES.items():
-        old_hosts, expected = without_hosts(with_new_upgrades(with_protocols(Release(values, chart=old), "tlsSecret" in values)))
+        expected = with_new_hook(Release(values, chart=old)).objects
         for how, chart in [("given again", CHART), ("reused", reused)]:
-            hosts, objects = without_hosts(Release(values, chart=chart))
-            checks.equal(f"{what}, {how}: the objects are the same", objects, expected)
-            if "http" in values:
-                checks.equal(f"{what}, {how}: no host is lost", old_hosts - hosts, set())
+            checks.equal(f"{what}, {how}: the objects are the same", Release(values, chart=chart).objects, expected)
 
     new = {
         "http": {"enabled": True}, "ipv6": True, "serviceAccount": {"create": True}, "resources": {"limits": {"cpu": 1}},

@@ -59,7 +59,7 @@ def is_terminating(name):
 
 def hook_runs():
     """This PID namespace has only the processes of the node."""
-    return "--until-spare" in run("busybox", "ps", "-o", "args").stdout
+    return "--require-spare" in run("busybox", "ps", "-o", "args").stdout
 
 
 def fetch(url):

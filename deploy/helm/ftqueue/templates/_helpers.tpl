@@ -1,6 +1,6 @@
 {{/*
 `helm upgrade --reuse-values` takes the defaults of the installed chart, and ignores this chart's values.yaml.
-So the templates must work without any value that 0.3.0 lacks, and must hold its default themselves.
+So the templates must work without any value that an installed chart can lack, and must hold its default themselves.
 */}}
 
 {{/* The name of the StatefulSet and of the Service for callers. It is short enough for all that is derived from it. */}}

@@ -127,7 +127,7 @@ spec:
           # It calls its name in the headless Service. `helm uninstall` removes that name, which ends the wait.
           lifecycle:
             preStop:
-              exec: { command: [/ftqueue, health, --until-spare={{ $stopWait }}s] }
+              exec: { command: [/ftqueue, health, --require-spare={{ $stopWait }}s] }
           {{- end }}
           # The port opens once the replica has read its log.
           startupProbe:

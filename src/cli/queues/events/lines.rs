@@ -91,9 +91,7 @@ fn record(event: &JobEvent, took: Option<u64>) -> Record<'_> {
     let numbers =
         [("attempt", event.attempt.into()), ("lease", event.lease), ("to_id", event.to_id)];
     let numbers = numbers.into_iter().filter(|(_, number)| *number > 0);
-    // `duration_ms` is the name that 0.4.0 has.
-    let durations =
-        [("waited_ms", event.waited_ms), ("ran_ms", took.or(event.ran_ms)), ("duration_ms", took)];
+    let durations = [("waited_ms", event.waited_ms), ("ran_ms", took.or(event.ran_ms))];
     let durations = durations.into_iter().filter_map(|(name, time)| Some((name, time?)));
     Record {
         time_ms: event.time_ms,

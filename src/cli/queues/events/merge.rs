@@ -67,7 +67,7 @@ fn best_of(mut copies: Vec<JobEvent>) -> Option<JobEvent> {
     let ran_ms = copies.iter().filter_map(|copy| copy.ran_ms).max();
     copies.sort_by_key(|copy| copy.body_start.is_some());
     let task = copies.iter().map(|copy| &copy.task).max()?.clone();
-    // Release 0.4.0 gives a removal by `keep_dead` no error, so it would pass for a purge.
+    // A stored copy of a removal by `keep_dead` can lack its error, and would pass for a purge.
     let error = copies.iter().map(|copy| &copy.error).max()?.clone();
     let traceback = copies.iter().map(|copy| &copy.traceback).max()?.clone();
     Some(JobEvent { late, time_ms, task, error, traceback, waited_ms, ran_ms, ..copies.pop()? })

@@ -20,7 +20,7 @@ use super::filter::{FilterArguments, Simple, past};
 use super::json::since_1970;
 use super::letters::Places;
 use super::tasks::hint_at_events;
-use super::{Caller, interruptible, named, names, queue_name, tell};
+use super::{Caller, interruptible, named, names, owners, queue_name, tell};
 use crate::cli::backup::whole_file::WholeFile;
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
@@ -36,10 +36,11 @@ use crate::server::api::offline;
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Prints one line for each job. Groups keep their order. `ftqueue import` reads such lines. Pause the queue first if its jobs \
-must not run here as well. The output is complete only if the exit code is 0.
+must not run here as well. The output is complete only if the exit code is 0. A filter also finds the dead letters that `ftqueue peek` \
+finds by it, except in a backup.
 
 Only --remove changes anything. Once the file of --output is complete and on disk, it removes exactly the saved jobs, unless they have run, \
-changed their state or got a signal since. It leaves running jobs and their groups alone. With a filter, --remove also takes the dead letters that `ftqueue peek` finds by it.
+changed their state or got a signal since. It leaves running jobs and their groups alone. If --key finds jobs of several tasks, it needs --task.
 
 Examples:
   ftqueue export mail > mail.jsonl
@@ -131,6 +132,13 @@ pub(super) async fn run(arguments: ExportArguments) -> io::Result<Exit> {
     }
     // Standard output has only jobs, so errors are never JSON.
     let caller = Caller::new(&arguments.connection, OutputArguments { json: false });
+    if arguments.remove
+        && let Some(exit) =
+            owners::refused(&caller, ("export", &arguments.queue), (&arguments.filter, &[]), None)
+                .await?
+    {
+        return Ok(exit);
+    }
     let mut output = Output::default();
     let mut removal = arguments.remove.then(|| Removal::new(arguments.flow_jobs));
     let exit = match save(&caller, &arguments, &mut output, removal.as_mut()).await {
@@ -202,17 +210,8 @@ async fn from_cluster(
     let progress = arguments.progress(queue.ready + queue.leased + queue.delayed + queue.dead);
     let wanted = filter.for_items(&[]);
     from_queue(caller, (name, wanted.clone()), &progress, output, removal.as_deref_mut()).await?;
-    // Scripts for 0.5.0 export the dead-letter queue by itself, and must not get its jobs twice.
-    if removal.is_none() || !filter.includes_letters() {
+    if !filter.includes_letters() {
         output.note_dead_queue(queue.dead_queue());
-        let is_own = |places: Places| places.all.iter().any(|it| it.queue == *name);
-        if filter.state() == Some(ItemState::Dead)
-            && Places::of(caller, name).await.is_ok_and(is_own)
-        {
-            tell(
-                "the dead letters that other queues sent here are ready jobs: to export them, leave out --state dead",
-            );
-        }
         return Ok(());
     }
     let places = Places::beyond(caller, name, filter.state().is_some()).await?;
@@ -244,14 +243,7 @@ async fn from_queue(
         ..FindItemsRequest::default()
     };
     loop {
-        let mut page = match caller.client.read(request.clone()).await {
-            // Replicas of 0.4.0 tell no places. The output warns of that.
-            Err(error) if error.reason() == "METHOD_UNKNOWN" && request.with_places => {
-                request.with_places = false;
-                continue;
-            }
-            page => page?,
-        };
+        let mut page = caller.client.read(request.clone()).await?;
         let is_last = page.items.last().is_some_and(|item| item.id >= last);
         page.items.retain(|item| item.id <= last);
         add_checkpoints(caller, &mut page.items).await?;

@@ -47,8 +47,6 @@ pub(super) struct Output {
     /// The ids of the jobs that have saved since the backup.
     saved_since: Vec<u64>,
     held: Held,
-    /// Whether a replica did not tell the place of a job in a group.
-    lacks_places: bool,
     /// What is told after a complete export.
     pub(super) notes: Vec<String>,
 }
@@ -103,7 +101,6 @@ impl Output {
                 replace,
                 saved_since_backup,
             };
-            self.lacks_places |= job.group().is_some() && places.is_empty();
             let key = match places.get(index) {
                 Some(place) if place.behind > 0 => [place.behind, place.turn, job.id],
                 // It will join the end of its group, which can be before the import.
@@ -172,11 +169,6 @@ impl Output {
                 ids.join(", "),
                 if self.saved_since.len() > NAMED { ", …" } else { "" }
             ));
-        }
-        if self.lacks_places {
-            tell(
-                "warning: replicas of 0.4.0 do not tell where retried or delayed jobs stand in their groups. An export from a backup has that order",
-            );
         }
         self.notes.iter().for_each(|note| tell(note));
     }

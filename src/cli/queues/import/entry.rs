@@ -13,12 +13,13 @@ use super::origins::Origin;
 use super::task;
 use crate::cli::flags::arguments::{duration, positive_duration};
 use crate::cli::queues::json::since_1970;
+use crate::cli::queues::key::scope_of;
 use crate::cli::queues::options::time;
 use crate::client::ItemState;
 use crate::model::operation::work::is_topic;
 use crate::model::operation::work::limits::{LATEST, MAX_AHEAD, MAX_NAME};
 use crate::model::text::beginning;
-use crate::net::proto::NewItem;
+use crate::net::proto::{NewItem, length};
 use crate::server::api::offline::check_item;
 
 /// What `export` and `peek --json` tell of a job's past. A new job has none.
@@ -110,7 +111,7 @@ impl Entry {
             let body = body.as_deref().unwrap_or_default();
             task::apply(name, exported_task.clone(), &mut headers, body)?;
         }
-        let topic = fields.take("topic", text)?.filter(|topic| !topic.is_empty());
+        let topic = fields.take("topic", topic)?.filter(|topic| !topic.is_empty());
         let has_new_task = headers.get("task").is_some_and(|it| Some(it) != exported_task.as_ref());
         let source = fields.take("source", |json| {
             Ok(members(json)?.get("queue").and_then(|queue| text(queue).ok()))
@@ -124,7 +125,7 @@ impl Entry {
             item: NewItem {
                 group: fields.take("group", text)?.unwrap_or_default(),
                 key: fields.take("key", text)?.unwrap_or_default(),
-                key_scope: fields.take("key_scope", text)?.unwrap_or_default(),
+                key_scope: fields.take("key_scope", scope)?.unwrap_or_default(),
                 max_age: fields
                     .take("max_age", |json| positive_duration(&text(json)?))?
                     .and_then(length),
@@ -144,8 +145,7 @@ impl Entry {
             origin,
             has_begun: attempts.is_some_and(|it| it != "0") || fields.0.contains_key("lease"),
             has_topic: topic.is_some(),
-            // A line that was written for 0.5.0 can have an invalid topic, because that release ignored it.
-            topic: topic.filter(|it| !has_new_task && is_topic(it) && it.len() <= MAX_NAME),
+            topic: topic.filter(|_| !has_new_task),
             is_child: fields.take("child", flag)?.unwrap_or_default()
                 | fields.0.remove("parent").is_some()
                 | fields.0.remove("failure").is_some(),
@@ -165,6 +165,14 @@ impl Entry {
         hashed.extend(serde_json::to_vec(&(id, push_time, &headers)).unwrap_or_default());
         entry.hash = XxHash3_64::oneshot(&hashed);
         entry.item.headers.extend(headers);
+        // A job whose task was edited leaves the keys of its old task.
+        if has_new_task && exported_task.as_ref() == Some(&entry.item.key_scope) {
+            entry.item.key_scope.clear();
+        }
+        // An event keeps the scope of its topic, even if it is imported without that.
+        if !entry.item.key.is_empty() {
+            entry.item.key_scope = scope_of(&entry.item, entry.topic.as_deref());
+        }
         entry.check().map(|()| entry)
     }
 
@@ -176,6 +184,11 @@ impl Entry {
             return Err("it has both \"remove_time_ms\" and \"max_age\": give one of them".into());
         }
         let now = SystemTime::now();
+        let due = self.item.due_time.and_then(|it| SystemTime::try_from(it).ok());
+        let wait = self.item.delay.and_then(length).or_else(|| due?.duration_since(now).ok());
+        if wait.zip(self.item.max_age.and_then(length)).is_some_and(|(wait, age)| wait >= age) {
+            return Err("it would be removed before it is due: \"max_age\" counts from now, and \"ttl\" from the due time".into());
+        }
         check_item(self.to_push(now, now, false).as_ref().unwrap_or(&self.item))
     }
 
@@ -295,6 +308,18 @@ fn base64(json: &str) -> Result<Vec<u8>, String> {
 /// A string, or a number or a truth value as it was written.
 fn text(json: &str) -> Result<String, String> {
     if json.starts_with(['"', '{', '[']) { string(json) } else { Ok(json.to_owned()) }
+}
+
+fn topic(json: &str) -> Result<String, String> {
+    let is_valid = |it: &String| it.is_empty() || is_topic(it) && it.len() <= MAX_NAME;
+    Some(text(json)?)
+        .filter(is_valid)
+        .ok_or_else(|| format!("expected up to {MAX_NAME} bytes without *"))
+}
+
+fn scope(json: &str) -> Result<String, String> {
+    let why = "expected a name. To share keys between tasks, give them one scope";
+    Some(text(json)?).filter(|it| !it.is_empty()).ok_or_else(|| why.into())
 }
 
 fn headers(json: &str) -> Result<BTreeMap<String, String>, String> {

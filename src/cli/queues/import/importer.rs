@@ -210,7 +210,7 @@ impl<'a> Importer<'a> {
 
     /// How many of the first jobs can go into one commit.
     fn next_part(&self, batch: &[Entry]) -> Result<usize, Stop> {
-        let stops = self.arguments.events == Some(Events::Stop);
+        let stops = self.arguments.events == Events::Stop;
         let batch = match batch.iter().position(|entry| stops && self.refused.has(entry)) {
             Some(0) => return Err(Stop::Event(batch[0].line)),
             event => &batch[..event.unwrap_or(batch.len())],
@@ -226,7 +226,7 @@ impl<'a> Importer<'a> {
             self.versions.taken_keys(&self.caller.client, &self.arguments.queue, batch).await?;
         let now = SystemTime::now();
         let (mut commit, mut skips) = (Commit::default(), Vec::new());
-        let skips_events = self.arguments.events == Some(Events::Skip);
+        let skips_events = self.arguments.events == Events::Skip;
         for entry in batch {
             let item = match self.arguments.flow_jobs {
                 Some(FlowJobs::Skip) if entry.is_in_flow() => Err(Skip::InFlow),
@@ -259,9 +259,6 @@ impl<'a> Importer<'a> {
             self.report.without_retry_delay += u64::from(entry.loses_delay(now));
             self.report.without_topic +=
                 u64::from(entry.has_topic && self.refused.topic_of(entry).is_none());
-            if self.refused.has(entry) && self.arguments.events.is_none() {
-                self.report.first_event.get_or_insert(entry.line);
-            }
         }
         Ok(())
     }

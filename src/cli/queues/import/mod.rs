@@ -68,9 +68,9 @@ pub(crate) struct ImportArguments {
     #[arg(long, value_name = "HOW")]
     flow_jobs: Option<FlowJobs>,
 
-    /// What to do with events if their topic is refused. It needs publish on it, and replicas of 0.6.0 [default: detach, with a warning]
-    #[arg(long, value_name = "HOW")]
-    events: Option<Events>,
+    /// What to do with events if you lack the permission publish on their topic
+    #[arg(long, value_name = "HOW", default_value = "stop")]
+    events: Events,
 
     /// Import all of the input, even if an earlier import has sent its jobs
     #[arg(long)]
@@ -104,7 +104,6 @@ enum FlowJobs {
     Detach,
 }
 
-/// Scripts for 0.5.0 import events for workers that ignore topics, and have no `publish`. So the default cannot be to stop.
 #[derive(ValueEnum, Clone, Copy, PartialEq, Eq, Debug)]
 enum Events {
     /// Stop before the first
@@ -261,6 +260,7 @@ impl ImportArguments {
 }
 
 const IN_FLOW: &str = "this job has a parent, children, a checkpoint, a wait, signals or a failure to handle, which an import cannot restore";
-const EVENT: &str = "this job is an event, and its topic was refused: an import needs publish on it, and replicas of 0.6.0";
+const EVENT: &str =
+    "this job is an event, and its topic was refused: an import needs publish on it";
 const GIVE_TASK: &str = "set \"task\" of each event to the name of its subscriber, and leave in \"body\" only the arguments that this task takes";
 const LAST_BATCH: &str = "one more batch may have been imported";

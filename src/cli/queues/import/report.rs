@@ -5,7 +5,6 @@ use std::io;
 use serde::Serialize;
 use serde_json::json;
 
-use super::GIVE_TASK;
 use super::entry::{Entry, Skip};
 use crate::cli::queues::{Caller, jobs, named, print, tell};
 use crate::model::text::shown_apart;
@@ -29,9 +28,6 @@ pub(super) struct Report {
     /// Where the first dead letter came from, if the import goes into its dead-letter queue.
     #[serde(skip)]
     pub(super) source_of_letters: Option<String>,
-    /// The line of the first event that was imported without a task, if `--events` did not ask for that.
-    #[serde(skip)]
-    pub(super) first_event: Option<u64>,
 }
 
 impl Report {
@@ -91,14 +87,6 @@ impl Report {
                 "\nno retry takes these dead letters back, because an import forgets their source. To run those of {source}, \
                  purge them here, and import them into {source}"
             );
-        }
-        if let Some(line) = self.first_event {
-            tell(&format!(
-                "warning: events were imported without topic and task, the first in line {line}. An import needs publish on their topics, and replicas of 0.6.0. \
-                 A worker that chooses its task by topic cannot run them, \
-                 and they hold up their groups\n  next     if that happens, take the queue's jobs out with `ftqueue export --remove`. \
-                 There, the events are the lines without \"task\": {GIVE_TASK}. Then import that file"
-            ));
         }
         caller.done(&text, self).map(drop)
     }

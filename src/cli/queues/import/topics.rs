@@ -31,7 +31,7 @@ impl Refused {
             return false;
         }
         let is_new = error.metadata().get("topic").is_some_and(|it| self.topics.insert(it.clone()));
-        self.all = error.failure().lacks_events_for_queues() || self.topics.len() > MOST;
+        self.all = self.topics.len() > MOST;
         is_new || self.all
     }
 }

@@ -6,7 +6,7 @@ use tokio::task::JoinSet;
 use twox_hash::XxHash3_64;
 
 use super::entry::Entry;
-use crate::client::{CallError, Client, Target};
+use crate::client::{CallError, Client};
 use crate::net::proto::NewItem;
 
 /// How many keys are remembered. Beyond that, a newer version is skipped and named.
@@ -57,14 +57,9 @@ async fn is_taken(
     (key, scope): (&str, &str),
     older: Option<u64>,
 ) -> Result<bool, CallError> {
-    let told = client.get_key(queue, key).await?.answer;
-    let holder = match told.holder {
-        // The holder that the replicas name can be of another scope.
-        Some(_) if !scope.is_empty() && told.kept_for.is_none() => Target::ScopedKey { key, scope },
-        Some(id) if older.is_some() => Target::Id(id),
-        _ => return Ok(told.is_taken),
-    };
-    let holder = client.get_job_by(queue, holder).await?.answer;
+    let told = client.get_key(queue, key, scope).await?.answer;
+    let Some(id) = told.holder.filter(|_| older.is_some()) else { return Ok(told.is_taken) };
+    let holder = client.get_job(queue, id).await?.answer;
     Ok(Some(hash(&holder.body, &holder.headers)) != older)
 }
 

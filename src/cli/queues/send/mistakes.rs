@@ -1,4 +1,4 @@
-//! What `send` says of jobs that it has stored, but that will most likely never run.
+//! What `send` says of jobs that would most likely never run.
 
 use std::time::Duration;
 
@@ -40,18 +40,21 @@ pub(super) async fn warn_if_misspelt(client: &Client, queue: &str) {
     }
 }
 
-/// For jobs that are due after `wait`.
-pub(super) async fn warn_if_removed_first(client: &Client, queue: &str, wait: Duration) {
-    if let Ok(Ok(Some(found))) = timeout(PATIENCE, client.describe_queue(queue)).await
-        && let Some(age) = found.policy().map(|it| it.max_age)
-        && !age.is_zero()
-        && age <= wait
-    {
-        tell(&format!(
-            "warning: {} removes its jobs after {}, before this delay ends: raise that with `ftqueue set {} --max-age`",
+/// Fails if the queue would remove jobs that are due after `wait` before they run.
+pub(super) async fn outlives_delay(
+    client: &Client,
+    queue: &str,
+    wait: Duration,
+) -> Result<(), String> {
+    // If this call fails, so does the send, which then says why.
+    let found = client.describe_queue(queue).await.ok().flatten();
+    match found.map(|it| it.policy().max_age).filter(|age| !age.is_zero() && *age <= wait) {
+        Some(age) => Err(format!(
+            "nothing was sent: {} removes its jobs after {}, before this delay ends. Raise that with `ftqueue set {} --max-age`",
             named(queue),
             format_length(age),
             quoted_visibly(queue)
-        ));
+        )),
+        None => Ok(()),
     }
 }

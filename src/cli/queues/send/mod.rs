@@ -49,8 +49,10 @@ trait Target {
         None
     }
 
-    /// Looks at the cluster before the first batch.
-    async fn begin(&mut self, _: &Input, _: &Client) {}
+    /// Looks at the cluster before the first batch. An error says why nothing can be sent.
+    async fn begin(&mut self, _: &Input, _: &Client) -> Result<(), String> {
+        Ok(())
+    }
 
     /// Reports a batch of so many jobs that was accepted.
     fn sent(&mut self, input: &Input, count: usize, answer: &Answer<Self>);
@@ -202,7 +204,10 @@ async fn send_all<T: Target>(
             tell(&format!("interrupted; {} sent", jobs(0)));
             return Ok(Exit::Refused);
         }
-        () = target.begin(arguments, &client) => {}
+        begun = target.begin(arguments, &client) => if let Err(why) = begun {
+            tell(&why);
+            return Ok(Exit::Refused);
+        }
     }
     let mut source = arguments.source().in_batches_of(target.batch());
     // The last line of the last batch that was sent.

@@ -9,14 +9,14 @@ use tokio::time::timeout;
 
 use super::{Input, Target, mistakes};
 use crate::cli::exit::Exit;
-use crate::cli::queues::key::holders;
+use crate::cli::queues::key::{holders, scope_of};
 use crate::cli::queues::{jobs, named, print, queue_name, tell};
 use crate::client::{Client, NewJob, push_request};
 use crate::model::text::shown_apart;
 use crate::net::proto::PushRequest;
 use crate::net::proto::PushResponse;
 
-/// How long the question for a key's holder may take. During an upgrade it is refused until the timeout.
+/// How long the question for a key's holder may take.
 const FOR_HOLDER: Duration = Duration::from_secs(1);
 
 /// The arguments of `send`.
@@ -76,9 +76,13 @@ impl Target for Queue {
         push_request(&self.name, items.iter().cloned())
     }
 
-    async fn begin(&mut self, input: &Input, client: &Client) {
+    async fn begin(&mut self, input: &Input, client: &Client) -> Result<(), String> {
         self.was_missing =
             !input.output.json && mistakes::exists(client, &self.name).await == Some(false);
+        match input.due.wait() {
+            Some(wait) => mistakes::outlives_delay(client, &self.name, wait).await,
+            None => Ok(()),
+        }
     }
 
     /// The jobs are sent, whether anybody reads their ids or not.
@@ -113,8 +117,6 @@ impl Target for Queue {
         }
         if self.was_missing {
             mistakes::warn_if_misspelt(client, &self.name).await;
-        } else if let Some(wait) = input.due.wait() {
-            mistakes::warn_if_removed_first(client, &self.name, wait).await;
         }
     }
 }
@@ -124,9 +126,8 @@ impl Queue {
         if input.output.json {
             return;
         }
-        let scope = input.item.key_scope.as_deref().unwrap_or_default();
-        if let Ok(Ok(info)) =
-            timeout(FOR_HOLDER, client.get_scoped_key(&self.name, key, scope)).await
+        let scope = scope_of(&input.item.job().0, None);
+        if let Ok(Ok(info)) = timeout(FOR_HOLDER, client.get_key(&self.name, key, &scope)).await
             && let Some(holders) = holders(&info.answer)
         {
             tell(&format!("  {holders}"));

@@ -36,20 +36,13 @@ pub(crate) struct PublishArguments {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=100))]
     batch: Option<u8>,
 
-    /// Store the key as TOPIC:KEY. Otherwise jobs of different topics with one key skip each other in a queue that gets both
-    #[arg(long, requires = "key")]
-    scoped: bool,
-
     #[command(flatten)]
     input: Input,
 }
 
 /// Runs `publish`.
 pub(in crate::cli::queues) async fn run(arguments: PublishArguments) -> io::Result<Exit> {
-    let PublishArguments { topic: name, batch, scoped, mut input } = arguments;
-    if let Some(key) = input.item.key.as_mut().filter(|_| scoped) {
-        *key = format!("{name}:{key}");
-    }
+    let PublishArguments { topic: name, batch, input } = arguments;
     super::run(&input, Topic { name, batch, ..Topic::default() }).await
 }
 
@@ -84,11 +77,6 @@ impl Topic {
             });
             let or = or.unwrap_or_default();
             tell(&format!("warning: no queue subscribes to {topic}{or}; nothing was stored"));
-            if input.item.key_scope.is_none()
-                && input.item.key.as_ref().is_some_and(|key| !key.starts_with(&self.name))
-            {
-                tell("a job of another topic can hold that key: --scoped keeps them apart");
-            }
         }
     }
 }

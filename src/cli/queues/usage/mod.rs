@@ -34,7 +34,7 @@ Examples:
   ftqueue usage --json | jq '.replicas[].resources[] | {name, largest: .holders[0]}'")]
 pub(crate) struct UsageArguments {
     /// The replicas, or a load balancer before them, as HOST:PORT
-    #[arg(long, alias = "endpoint", env = "FTQUEUE_ENDPOINTS", value_name = "HOST:PORT,…")]
+    #[arg(long, env = "FTQUEUE_ENDPOINTS", value_name = "HOST:PORT,…")]
     #[arg(value_delimiter = ',', default_value = ENDPOINTS.as_str())]
     endpoints: Vec<Endpoint>,
 

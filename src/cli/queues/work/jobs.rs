@@ -18,7 +18,7 @@ use super::missing::Streaks;
 use super::output::{self, Log};
 use super::stopping::Phase;
 use crate::cli::queues::{named, variables};
-use crate::client::{self, BATCH, Endpoint, Flow, LABEL, NewItem, NewJob, Release};
+use crate::client::{self, BATCH, Endpoint, Flow, LABEL, NewJob, Release};
 use crate::model::operation::work::task::SQS_TASK;
 use crate::net::tasks;
 
@@ -94,7 +94,9 @@ impl Jobs {
         headers.remove(SQS_TASK);
         headers.remove(LABEL);
         headers.remove(BATCH);
-        let follow_up = NewJob::from(NewItem { body: Vec::new(), headers })
+        let follow_up = headers
+            .into_iter()
+            .fold(NewJob::default(), |job, (key, value)| job.header(key, value))
             .group(item.group().unwrap_or_default())
             .priority(item.priority());
         let (mut tell, ended) = oneshot::channel();

@@ -5,7 +5,7 @@ use std::ffi::OsString;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use crate::client::Item;
+use crate::client::Job;
 use crate::model::text::shown;
 
 /// How many different jobs of a queue must end so in a row, until the command is to blame.
@@ -41,7 +41,7 @@ pub(super) struct Streaks(Mutex<HashMap<String, (BTreeSet<u64>, Instant)>>);
 
 impl Streaks {
     /// Notes the end of a job. If the command is to blame, gives how long the job should wait.
-    pub(super) fn note(&self, item: &Item, lacks_program: bool) -> Option<Duration> {
+    pub(super) fn note(&self, item: &Job, lacks_program: bool) -> Option<Duration> {
         let mut streaks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if !lacks_program {
             streaks.remove(&item.queue);

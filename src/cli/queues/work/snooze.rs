@@ -1,7 +1,7 @@
 //! How a command snoozes: `echo "ftqueue-snooze 30s rate limited" >&2; exit 75`.
 //!
 //! Neither the line nor the exit code does it alone, so no other script changes its meaning. Both pass through `ssh` and
-//! `docker run`, and an older worker takes them for a failure, not for a success.
+//! `docker run`.
 
 use std::time::Duration;
 

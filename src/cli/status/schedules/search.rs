@@ -44,7 +44,6 @@ pub(in crate::cli::status) async fn ask(
     (blocked, if seen < total { unsearched } else { 0 })
 }
 
-/// 0 for a replica that is too old to tell.
 fn count_in_cluster(replica: &StatusResponse) -> u64 {
     let mut resources = replica.usage.iter().flat_map(|it| &it.resources);
     resources.find(|it| it.name == "schedules").map_or(0, |it| it.used)
@@ -90,11 +89,11 @@ async fn of_queue(client: Client, queue: QueueStatus) -> (u64, Vec<Blocked>) {
 async fn holder(client: &Client, schedule: &Schedule) -> Option<Job> {
     let (queue, key) = (&schedule.queue, schedule.key.as_deref()?);
     let scope = schedule.key_scope.as_deref().unwrap_or_default();
-    let target = match client.get_scoped_key(queue, key, scope).await.ok()?.answer.holder {
+    let target = match client.get_key(queue, key, scope).await.ok()?.answer.holder {
         Some(id) => Target::Id(id),
         None => Target::ScopedKey { key, scope },
     };
-    let job = client.get_job_by(queue, target).await.ok()?.answer;
+    let job = client.get_job(queue, target).await.ok()?.answer;
     // A flow skips firings though it has freed its key. Any other job that has freed it skips none.
     (matches!(target, Target::Id(_)) || job.saved().is_some()).then_some(job)
 }
