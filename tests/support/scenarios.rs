@@ -66,7 +66,7 @@ pub(crate) async fn grow_with_backlog(
         let client = client(&pool, machine);
         senders.spawn(async move {
             for number in (machine..jobs).step_by(3) {
-                client.send("backlog", [body(number)]).await.unwrap();
+                client.send_jobs("backlog", [body(number)]).await.unwrap();
             }
         });
     }
@@ -84,7 +84,12 @@ pub(crate) async fn grow_with_backlog(
     }
     let (client, mut seen) = (client(&pool, 3), vec![false; jobs]);
     while seen.contains(&false) {
-        let items = client.receive(&["backlog"], ftqueue::Receive::default()).await.unwrap().answer;
+        let items = client
+            .receive_jobs(&["backlog"], ftqueue::ReceiveOptions::default())
+            .await
+            .unwrap()
+            .answer
+            .jobs;
         assert!(!items.is_empty(), "jobs are lost");
         for item in &items {
             let number: usize = str::from_utf8(&item.body[..10]).unwrap().parse().unwrap();

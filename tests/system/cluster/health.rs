@@ -64,11 +64,10 @@ async fn a_replica_alone_of_three_does_not_serve() {
 async fn a_stop_waits_while_the_majority_rests_on_the_replica() {
     let mut cluster = Cluster::start(3).await;
     let endpoints: Vec<_> = cluster.replicas.iter().map(|it| it.grpc.to_string()).collect();
-    let wait_by = |flag, id: usize, time| {
-        let ran = run(&["health", "--endpoint", &endpoints[id], flag, time]);
+    let wait = |id: usize, time| {
+        let ran = run(&["health", "--endpoint", &endpoints[id], "--require-spare", time]);
         (ran.exit, ran.out.split([':', '\n']).next().unwrap().to_owned())
     };
-    let wait = |id, time| wait_by("--require-spare", id, time);
     assert_eq!(wait(2, "1m"), (0, "SPARE".to_owned()));
 
     cluster.replicas[0].kill().await;
@@ -78,9 +77,6 @@ async fn a_stop_waits_while_the_majority_rests_on_the_replica() {
     tokio::time::timeout(crate::cluster::LIMIT, is_needed).await.unwrap();
     assert_eq!(wait(2, "2s"), (1, String::new()));
     assert_eq!(wait(0, "1m"), (1, String::new()));
-    // The released form, which the Helm chart's hook uses.
-    assert_eq!(wait_by("--until-spare", 2, "2s"), (1, String::new()));
-    assert_eq!(wait_by("--until-spare", 0, "1m"), (0, "UNKNOWN".to_owned()));
 
     cluster.replicas[0].start();
     assert_eq!(wait(2, "1m"), (0, "SPARE".to_owned()));

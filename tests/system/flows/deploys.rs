@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-use ftqueue::{Defaults, QueueUpdate};
+use ftqueue::QueueUpdate;
 use tokio::sync::Notify;
 
 use super::*;
@@ -48,7 +48,7 @@ async fn other_code_makes_a_job_wait_for_a_day_and_keeps_its_timeout() {
 }
 
 #[tokio::test]
-async fn sets_new_fields_and_entries_of_0_5_pass_the_check_of_a_spawn() {
+async fn sets_new_fields_and_entries_without_fields_pass_the_check_of_a_spawn() {
     let (_cluster, client) = start().await;
     let entry = json!({ "call": "spawn", "name": "parts", "sent": 1, "checked": 1000, "head": 1, "last": 1, "unlabelled": true });
     let old = inherit(&client, "old", json!({ "flow": 1, "log": [entry] })).await;
@@ -173,41 +173,6 @@ async fn a_skipped_child_has_failed_if_its_result_is_needed() {
     let (lease, result) = (take(&client, "parts").await.lease, json!({ "child": "0", "value": 7 }));
     client.commit(ftqueue::Commit::default().result(lease, result.to_string())).await.unwrap();
     has(&death(&client, "top", 1).await, "1 of its children failed: 1 was skipped");
-}
-
-#[tokio::test]
-async fn without_the_defaults_a_skipped_child_has_failed_unless_an_earlier_verdict_excused_it() {
-    let (_cluster, client) = start().await;
-    let log = json!([{ "call": "join", "name": "", "failed": 1, "excused": 1 }]);
-    let judged = inherit(&client, "judged", json!({ "flow": 1, "log": log })).await;
-    client.release(&[judged], Release::untried()).await.unwrap();
-    client.send_jobs("top", [NewJob::task("new", json!({}))]).await.unwrap();
-    work(&client, &["top"], async |job: Flow| {
-        if job.task() == Some("new") {
-            job.spawn(Spawn::new("twins", "parts"), 0..2, |n| part(n).key("same")).await?;
-        }
-        job.join::<Option<u64>>().await?;
-        Err(Release::failed("it has passed").dead())
-    });
-    let (lease, result) = (take(&client, "parts").await.lease, json!({ "child": "0", "value": 7 }));
-    client.commit(ftqueue::Commit::default().result(lease, result.to_string())).await.unwrap();
-    has(&death(&client, "top", 1).await, "it has passed");
-    has(&death(&client, "top", 2).await, "1 of its children failed: 1 was skipped");
-}
-
-#[tokio::test]
-async fn without_the_defaults_a_join_keeps_its_outcome() {
-    let (_cluster, client) = start().await;
-    // No child is bad any more, as after a retry.
-    let log = json!([{ "call": "join", "name": "", "bad": 1, "failed": 1 }]);
-    let judged = inherit(&client, "judged", json!({ "flow": 1, "log": log })).await;
-    client.release(&[judged], Release::untried()).await.unwrap();
-    work(&client, &["top"], async |job: Flow| {
-        let joined = job.join_allowing_failures::<u64>().await?;
-        job.then("out", [joined.failed.to_string()]);
-        Ok(Value::Null)
-    });
-    assert_eq!(output(&client).await, json!(1));
 }
 
 #[tokio::test]

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use ftqueue::{Batch, Remove, ResultsOf};
+use ftqueue::{Batch, Change, ResultsOf};
 use tokio::sync::Barrier;
 
 use super::*;
@@ -60,7 +60,7 @@ async fn a_lost_lease_does_not_fail_the_results_that_share_its_commit() {
     });
     client.send_jobs("top", [r#"{"n": 3}"#]).await.unwrap();
     tokio::time::timeout(LIMIT, barrier.wait()).await.unwrap();
-    client.remove_items("parts", Remove::Ids(&[2])).await.unwrap();
+    client.change_jobs("parts", Change::Remove, &[2].into_iter().collect(), drop).await.unwrap();
     barrier.wait().await;
     assert_eq!(output(&client).await, json!([4, 1]));
 }
@@ -83,7 +83,7 @@ async fn a_nested_batch_fails_upwards_and_one_retry_resumes_it() {
     client.release(&[take(&client, "parts").await.lease], cause).await.unwrap();
     // A worker that knows nothing of flows returns null.
     let plain = Worker::new(client.clone(), ["parts"]);
-    tokio::spawn(async move { plain.run(async |_| Ok(()), pending()).await });
+    tokio::spawn(async move { plain.run_jobs(async |_| Ok(()), pending()).await });
     let error = death(&client, "top", 1).await;
     has(&error, "1 of its children failed: 1 is dead; the first is job 2 of task inner: 1 of");
     has(&error, "the first is job 1 of task part: no x");
@@ -100,7 +100,7 @@ async fn a_child_that_is_retried_after_the_join_holds_back_the_last_job() {
         let operator = operator.clone();
         async move {
             sum(job).await?;
-            Ok(operator.retry_items("parts", &[]).await?.answer.into())
+            Ok(operator.retry_all("parts", drop).await?.into())
         }
     });
     client.send_jobs("top", [r#"{"n": 1}"#]).await.unwrap();

@@ -3,6 +3,8 @@
 mod commands;
 mod deploys;
 mod library;
+mod permissions;
+mod released;
 mod shell;
 mod signals;
 mod waits;

@@ -31,7 +31,7 @@ async fn events_keep_their_topics_and_their_order_and_reach_no_other_queue() {
     };
     let before = listed("q").await;
     fs::write(&file, said(&cluster, "export q").0).unwrap();
-    for (queue, flag) in [("usual", ""), ("bare", " --no-checkpoint"), ("stop", " --events stop")] {
+    for (queue, flag) in [("usual", ""), ("bare", " --no-checkpoint")] {
         let (out, err) = said(&cluster, &format!("import {queue} {file}{flag}"));
         assert_eq!((out.trim(), err.trim()), (&*format!("imported 30 jobs into {queue}"), ""));
         assert_eq!(listed(queue).await, before);
@@ -40,7 +40,7 @@ async fn events_keep_their_topics_and_their_order_and_reach_no_other_queue() {
 }
 
 #[tokio::test]
-async fn without_publish_an_event_is_warned_of_stopped_at_or_skipped() {
+async fn without_publish_an_event_stops_the_import_unless_it_is_detached_or_skipped() {
     let site = Site::new();
     let rights = "push = ['*']\nwork = ['*']\nread = ['*']\nmanage = ['*']\npublish = ['other']";
     site.add_caller("team", rights);
@@ -55,23 +55,21 @@ async fn without_publish_an_event_is_warned_of_stopped_at_or_skipped() {
         json!({ "body": "first", "topic": "other" }),
         json!({ "body": "plain", "topic": "t" }),
         json!({ "body": "named", "topic": "t", "headers": { "task": "x" }, "exported_task": "x" }),
-        json!({ "body": "invalid", "topic": "*" }),
         json!({ "body": "last", "topic": "other" }),
     ];
     fs::write(&file, lines(jobs.clone())).unwrap();
-    let all = json!(["first", "plain", "named", "invalid", "last"]);
-    for (queue, flag, warns, imported) in [
-        ("usual", "", true, &all),
-        ("detach", " --events detach", false, &all),
-        ("skip", " --events skip", false, &json!(["first", "invalid", "last"])),
+    let all = json!(["first", "plain", "named", "last"]);
+    for (queue, flag, imported) in [
+        ("detach", " --events detach", &all),
+        ("skip", " --events skip", &json!(["first", "last"])),
     ] {
         let ran = run(&format!("import {queue} {file}{flag}"));
-        assert_eq!((ran.exit, ran.err.contains("warning")), (0, warns), "{ran:?}");
+        assert_eq!(ran.exit, 0, "{ran:?}");
         assert_eq!(&peek(queue, "body"), imported);
     }
-    assert_eq!(peek("usual", "topic"), json!(["other", null, null, null, "other"]));
+    assert_eq!(peek("detach", "topic"), json!(["other", null, null, "other"]));
 
-    let import = format!("import stop {file} --events stop");
+    let import = format!("import stop {file}");
     for line in [2, 3] {
         let ran = run(&import);
         let stopped = format!("line {line}: this job is an event");
@@ -81,5 +79,5 @@ async fn without_publish_an_event_is_warned_of_stopped_at_or_skipped() {
         fs::write(&file, lines(jobs.clone())).unwrap();
     }
     assert_eq!(run(&import).exit, 0);
-    assert_eq!(peek("stop", "task"), json!([null, "audit", "audit", null, null]));
+    assert_eq!(peek("stop", "task"), json!([null, "audit", "audit", null]));
 }

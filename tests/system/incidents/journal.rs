@@ -15,7 +15,7 @@ async fn a_restart_leaves_no_gap_and_doubles_no_event() {
     client.ack(&leases(&take(&client, "q", "w", 1).await)).await.unwrap();
     let before = journal_of(&cluster, 0).await.events;
     // No search writes this one out. Only the stop does.
-    client.send("q", ["c"]).await.unwrap();
+    client.send_jobs("q", ["c"]).await.unwrap();
     for _ in 0..2 {
         cluster.replicas[0].stop().await;
         start(&mut cluster, 0, &[]).await;

@@ -93,7 +93,7 @@ fn peek(cluster: &Cluster, filter: &[&str]) -> Value {
 async fn journal_of(cluster: &Cluster, id: usize) -> ListEventsResponse {
     let replica = &cluster.replicas[id];
     let own = Client::new([replica.grpc.into()], ClientOptions::default().timeout(LIMIT));
-    own.list_queues("", 1, None).await.unwrap();
+    own.describe_queues("", 1, None).await.unwrap();
     let request = ListEventsRequest {
         queue: "q".into(),
         oldest_first: true,

@@ -12,7 +12,7 @@ async fn dead_items_show_their_source_and_go_back_to_it() {
     let cluster = Cluster::start_with(1, &[QUICK]).await;
     let client = client_of(&cluster);
     let (exit, out, err) = run(&cluster, &words("set q --create --dead-queue failed"));
-    assert_eq!((exit, &*out), (0, "q: lease 1m, 20 attempts, dead queue failed\n"), "{err}");
+    assert_eq!((exit, &*out), (0, "q: lease 1m, 20 attempts, dead-letter queue failed\n"), "{err}");
     assert!(err.contains("there is no queue failed"), "{err}");
     ok(&cluster, &words("send failed stranger"));
     ok(&cluster, &words("set other --create --dead-queue failed"));

@@ -19,7 +19,7 @@ async fn a_prefix_takes_more_than_a_page_of_queues_and_no_neighbour() {
         let (client, some) = (client.clone(), some.to_vec());
         sending.spawn(async move {
             for queue in some {
-                client.send(&queue, ["job"]).await.unwrap();
+                client.send_jobs(&queue, ["job"]).await.unwrap();
             }
         });
     }

@@ -21,7 +21,7 @@ fn untimed(out: &str) -> Vec<&str> {
 async fn bring_up_to_date(site: &Site, cluster: &Cluster) {
     for replica in &cluster.replicas[1..] {
         let own = Client::new([replica.grpc.into()], site.options("admin").timeout(LIMIT));
-        own.list_queues("", 1, None).await.unwrap();
+        own.describe_queues("", 1, None).await.unwrap();
     }
 }
 
@@ -33,8 +33,8 @@ async fn who_purged_is_known_without_the_replica_that_took_the_call_and_after_re
     let admin = client(&cluster, site.options("admin"));
     send(&admin, "mail", (0..2_100).map(|number| NewJob::new(number.to_string()))).await;
     let dana = Client::new([cluster.replicas[0].grpc.into()], site.options("dana").timeout(LIMIT));
-    let ready = || ftqueue::Remove::State(ftqueue::ItemState::Ready);
-    while dana.remove_items("mail", ready()).await.unwrap().answer > 0 {}
+    let all = (1..=2_100).collect();
+    dana.change_jobs("mail", ftqueue::Change::Remove, &all, drop).await.unwrap();
     cluster.replicas[0].kill().await;
     let check = async |cluster: &Cluster| {
         bring_up_to_date(&site, cluster).await;
@@ -270,12 +270,10 @@ async fn a_purge_of_dead_letters_is_shown_for_their_source_with_a_way_back() {
     }
     let (out, err) = said(&cluster, "timeline q");
     assert_eq!(untimed(&out)[1..], ["letters  2 jobs purged by 127.0.0.1"]);
-    assert_eq!(each(&json(&cluster, &words("timeline q")), "queue"), json!(["q"]));
+    assert_eq!(each(&json(&cluster, &words("timeline q")), "queue"), json!(["q", "letters"]));
 
-    let [export, import] = [
-        "export letters --source q --backup FILE --purged",
-        "import q jobs.jsonl --dead --events stop",
-    ];
+    let [export, import] =
+        ["export letters --source q --backup FILE --purged", "import q jobs.jsonl --dead"];
     assert!(err.contains(export) && err.contains(import), "{err}");
     std::fs::write(&file, said(&cluster, &export.replace("FILE", &backup)).0).unwrap();
     said(&cluster, &import.replace("jobs.jsonl", &file));

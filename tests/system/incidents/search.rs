@@ -24,7 +24,7 @@ async fn keys_and_groups_are_found_in_the_queues_that_the_caller_can_read() {
     let admin = client(&cluster, site.options("admin"));
     // More than one slice has.
     for number in 0..260 {
-        admin.send(&format!("a{number}"), ["x"]).await.unwrap();
+        admin.send_jobs(&format!("a{number}"), ["x"]).await.unwrap();
     }
     let job = || NewJob::new("x");
     for queue in ["shop.done", "z.done"] {

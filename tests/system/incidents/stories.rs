@@ -49,7 +49,7 @@ async fn a_finished_job_tells_each_of_its_attempts() {
     for (attempt, asked) in clock.into_iter().enumerate() {
         let [handed_out, ended] = [1, 2].map(|step| times[2 * attempt + step]);
         assert!(asked <= handed_out, "{asked}, {times:?}");
-        assert_eq!(ends[attempt]["duration_ms"], ended - handed_out);
+        assert_eq!(ends[attempt]["ran_ms"], ended - handed_out);
     }
 
     let text = ok(&cluster, &["events", "hooks", "--group", "customer-42"]);

@@ -173,7 +173,7 @@ async fn an_edited_task_counts_or_is_refused_with_the_cure() {
         (0, json!({ "task": "new" }), Ok("new")),
         (0, json!({ "headers": header("new") }), Ok("new")),
         (0, json!({ "task": "new", "headers": header("other") }), Err("give both the same name")),
-        // As release 0.5.0 exports it: nothing shows which of the two was edited.
+        // Nothing shows which of the two was edited.
         (0, json!({ "task": "new", "exported_task": null }), Err("give both the same name")),
         (1, json!({ "task": "new" }), Ok("new")),
         (2, json!({ "exported_task": null }), Ok("old")),

@@ -29,14 +29,12 @@ async fn peek_shows_all_that_a_purge_by_key_removes() {
     assert!(!table.contains("unrelated") && !table.contains("stranger"), "{table}");
     assert_eq!(bodies(&cluster, "q --key 7"), json!(["running", "waiting", "other", "letter"]));
 
-    assert_eq!(tells(&cluster, "export failed --state dead", 0, &["leave out --state dead"]), "");
+    for export in ["export failed --state dead", "export q --state dead"] {
+        has(&tells(&cluster, export, 0, &["exported 1 job"]), &["letter"]);
+    }
 
-    let purge = "purge q --key 7 --with-dead-letters";
-    has(&said(&cluster, &format!("{purge} --dry-run")).0, &["found 4 jobs"]);
-    let left = ["1 dead letter stays in failed: --with-dead-letters"];
-    assert_eq!(tells(&cluster, "purge q --key 7", 0, &left), "removed 3 jobs of q\n");
-    assert_eq!(bodies(&cluster, "q --key 7"), json!(["letter"]));
-    assert_eq!(said(&cluster, &format!("{purge} --yes")).0, "removed 1 job of q\n");
+    has(&said(&cluster, "purge q --key 7 --dry-run").0, &["found 4 jobs"]);
+    assert_eq!(said(&cluster, "purge q --key 7 --yes").0, "removed 4 jobs of q\n");
     tells(&cluster, "peek q --key 7", 1, &[]);
     assert_eq!(
         [bodies(&cluster, "q"), bodies(&cluster, "failed")],
@@ -45,16 +43,16 @@ async fn peek_shows_all_that_a_purge_by_key_removes() {
 }
 
 #[tokio::test]
-async fn a_script_still_gets_the_newest_job_of_a_key_without_a_scope() {
+async fn a_script_gets_all_jobs_of_a_key() {
     let (cluster, client) = start().await;
     quietly(&cluster, &["set failed --create", "set q --create --dead-queue failed"]);
     for body in ["first", "second"] {
         quietly(&cluster, &[&format!("send q {body} --key 7")]);
         bury(&client, "q", 1, "no").await;
     }
-    assert_eq!(bodies(&cluster, "q --key 7"), json!(["second"]));
+    assert_eq!(bodies(&cluster, "q --key 7"), json!(["first", "second"]));
     quietly(&cluster, &["send q third --key 7"]);
-    assert_eq!(bodies(&cluster, "q --key 7"), json!(["third"]));
+    assert_eq!(bodies(&cluster, "q --key 7"), json!(["third", "first", "second"]));
     has(&ok(&cluster, &words("peek q --key 7")), &["first", "second", "third"]);
 }
 
@@ -84,11 +82,7 @@ async fn dead_letters_count_as_dead_jobs_of_their_queue_and_task() {
     assert_eq!([row(&queues, &["q"])[4], row(&tasks, &["mail", "q"])[6]], ["4", "3"]);
     has(&queues, &["q: 3 of its dead jobs moved to the dead-letter queue failed"]);
 
-    let left = ["3 dead letters stay in failed: --with-dead-letters"];
-    tells(&cluster, "purge q --state dead --yes --json", 0, &left);
-    tells(&cluster, "purge q --with-dead-letters --yes", 2, &["--state"]);
-    let purged = said(&cluster, "purge q --state dead --with-dead-letters --yes").0;
-    assert_eq!(purged, "removed 3 jobs of q\n");
+    assert_eq!(said(&cluster, "purge q --state dead --yes").0, "removed 4 jobs of q\n");
     assert_eq!(["queues q", "queues other"].map(counts), [json!([0, 0]), json!([0, 1])]);
     assert_eq!(bodies(&cluster, "failed"), json!(["stranger", "x"]));
 }

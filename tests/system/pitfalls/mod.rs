@@ -1,6 +1,7 @@
 //! Mistakes that users make: each is harmless, or the command names its cure. All run through the real program.
 
 mod exports;
+mod keys;
 mod letters;
 mod retries;
 mod schedules;

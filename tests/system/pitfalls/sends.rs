@@ -43,16 +43,25 @@ async fn a_replace_that_is_skipped_says_that_the_holder_lacks_it() {
 }
 
 #[tokio::test]
-async fn a_delay_beyond_the_max_age_is_warned_of() {
+async fn a_delay_beyond_the_max_age_is_refused() {
     let (cluster, _) = start().await;
     quietly(&cluster, &["set q --create --max-age 1h", "send q x --delay 59m"]);
     tells(
         &cluster,
         "send q x --delay 2h",
-        0,
+        1,
         &["removes its jobs after 1h", "`ftqueue set q --max-age`"],
     );
     tells(&cluster, "send q x --delay 2m --max-age 1m", 2, &["removed before it is due", "--ttl"]);
+    tells(&cluster, "send q x --delay 2h --json", 1, &["nothing was sent"]);
+    assert_eq!(bodies(&cluster, "q"), json!(["x"]));
+}
+
+#[tokio::test]
+async fn the_wildcard_of_another_broker_is_refused() {
+    let (cluster, _) = start().await;
+    tells(&cluster, "subscribe q order.#", 2, &["Did you mean 'order.*'?"]);
+    assert_eq!(json(&cluster, &["subscriptions"]), [""; 0]);
 }
 
 #[tokio::test]
@@ -81,7 +90,7 @@ async fn keys_of_different_scopes_do_not_skip_each_other() {
     has(&ok(&cluster, &words("peek q")), &["key scope b"]);
 
     let found =
-        client.get_job_by("q", Target::ScopedKey { key: "7", scope: "b" }).await.unwrap().answer;
+        client.get_job("q", Target::ScopedKey { key: "7", scope: "b" }).await.unwrap().answer;
     assert_eq!((found.id, found.key_scope()), (2, Some("b")));
     assert_eq!(record(&cluster, "signal q --key 7 --key-scope a go")["id"], 1);
 }

@@ -3,7 +3,6 @@
 use ftqueue::{QueueUpdate, ReceiveOptions, Release};
 
 use super::*;
-use crate::cluster::work::proxy::{Mode, Proxy};
 
 #[tokio::test]
 async fn an_override_outlasts_a_starting_worker_until_it_is_cleared() {
@@ -25,7 +24,7 @@ async fn an_override_outlasts_a_starting_worker_until_it_is_cleared() {
 
     let queue = declare(12).await;
     let beneath = queue.overrides().unwrap();
-    assert_eq!((queue.policy().unwrap().max_leased, beneath.policy.max_leased), (2, 12));
+    assert_eq!((queue.policy().max_leased, beneath.policy.max_leased), (2, 12));
     has(&ok(&cluster, &["queues"]), &["\nq: override max-leased = 2 (once cleared: 12)\n"]);
     for shown in [record(&cluster, "queues"), record(&cluster, "set q")] {
         let (held, overrides) = (&shown["policy"]["max_leased"], &shown["overrides"]);
@@ -90,30 +89,6 @@ async fn a_resume_that_an_override_hides_fails_with_the_cure() {
     client.update_queue("q", QueueUpdate::default().paused(false)).await.unwrap();
     assert_eq!(tells(&cluster, "resume q", 1, &["set q --clear-override paused"]), "");
     assert_eq!(record(&cluster, "set q --clear-override paused")["paused"], false);
-}
-
-#[tokio::test]
-async fn an_older_replica_never_takes_an_override_for_a_plain_change() {
-    let (cluster, _) = start().await;
-    quietly(&cluster, &["set q --create"]);
-    let before = record(&cluster, "set q");
-    let proxy = Proxy::start(&cluster, Mode::Older).await;
-    for flags in [
-        "--max-attempts 2 --override",
-        "--rate 9/s --burst 3",
-        "--task-attempts t=30",
-        "--keep-arguments",
-    ] {
-        let line = format!("set q {flags} --endpoints {} --timeout 2s", proxy.address);
-        let command = crate::cluster::work::command(&cluster, &words(&line));
-        let output = tokio::process::Command::from(command).output().await.unwrap();
-        assert!(!output.status.success(), "{output:?}");
-        has(
-            &String::from_utf8_lossy(&output.stderr),
-            &["too old", "upgrade all replicas to 0.6.0"],
-        );
-    }
-    assert_eq!(record(&cluster, "set q"), before);
 }
 
 #[tokio::test]

@@ -1,10 +1,9 @@
-//! The types that can grow and the fixed ones, on a real replica.
+//! Sends, receives and settings, on a real replica.
 
 use std::time::Duration;
 
 use ftqueue::{
-    Client, ClientOptions, Item, Job, NewJob, QueueSettings, QueueUpdate, Receive, ReceiveOptions,
-    RequestName, Worker,
+    Client, ClientOptions, Job, NewJob, QueueUpdate, ReceiveOptions, RequestName, Worker,
 };
 use tokio::sync::Notify;
 use tokio::time::timeout;
@@ -21,26 +20,21 @@ async fn start() -> (Cluster, Client) {
 }
 
 #[tokio::test]
-async fn jobs_and_items_are_the_same_things() {
+async fn jobs_are_sent_once_and_listed_and_received() {
     let (_cluster, client) = start().await;
     let name = RequestName { client: "me".into(), number: 1 };
     client.send_jobs("q", [NewJob::new("a").header("k", "v")]).await.unwrap();
     let first = client.named(name.clone()).send_jobs("q", ["b", "c"]).await.unwrap();
-    let again = client.named(name).send("q", ["b", "c"]).await.unwrap();
+    let again = client.named(name).send_jobs("q", ["b", "c"]).await.unwrap();
     assert_eq!((again.answer, again.duplicate), (first.answer, true));
 
     let jobs = client.list_jobs("q", None, 2, None).await.unwrap().answer;
-    let items = client.list_items("q", None, 2, None).await.unwrap().answer;
-    assert!(items.next.is_some() && items.next == jobs.next);
-    assert!(jobs.entries.into_iter().map(Item::from).eq(items.entries));
+    assert!(jobs.next.is_some() && jobs.entries.iter().map(|job| job.id).eq([1, 2]));
 
     let options = ReceiveOptions::default().max_items(2).lease(HOUR).wait(Duration::ZERO);
     let jobs = client.receive_jobs(&["q"], options).await.unwrap().answer.jobs;
     assert_eq!((jobs.len(), &*jobs[0].body, &*jobs[0].headers["k"]), (2, &b"a"[..], "v"));
-    let options = Receive { lease: Some(HOUR), ..Receive::default() };
-    let items = client.receive(&["q"], options).await.unwrap().answer;
-    assert_eq!(items[0].body, b"c");
-    assert!(jobs[0].time_left.min(items[0].time_left) > HOUR / 2);
+    assert!(jobs[0].time_left > HOUR / 2);
 }
 
 #[tokio::test]
@@ -75,8 +69,8 @@ async fn an_update_changes_what_it_names_or_is_refused_as_a_whole() {
     }
     assert_eq!(client.describe_queues("", 9, None).await.unwrap().answer.entries, [info]);
 
-    let settings = QueueSettings { max_attempts: Some(0), ..QueueSettings::default() };
-    let queue = client.set_queue("q", settings).await.unwrap().answer;
+    let queue =
+        client.update_queue("q", QueueUpdate::default().max_attempts(0)).await.unwrap().answer;
     assert_eq!((queue.paused, queue.lease, queue.max_attempts), (true, HOUR, 0));
-    assert_eq!(client.list_queues("", 9, None).await.unwrap().answer.entries, [queue]);
+    assert_eq!(client.describe_queues("", 9, None).await.unwrap().answer.entries, [queue]);
 }

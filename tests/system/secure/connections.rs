@@ -30,7 +30,7 @@ async fn a_caller_is_told_what_is_wrong_with_its_tls() {
     ] {
         assert!(ran.exit != 0 && format!("{ran:?}").contains(words), "{ran:?}");
     }
-    assert_eq!(run(&["health", "--endpoints", &at]).exit, 0);
+    assert_eq!(run(&["health", "--endpoint", &at]).exit, 0);
     let hints = || plain.replicas[0].log().matches("a caller speaks TLS").count();
     until("a hint", || hints() > 0).await;
     assert_eq!(hints(), 1);

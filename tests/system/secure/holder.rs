@@ -36,7 +36,7 @@ async fn a_refusal_names_the_dead_queue_only_to_callers_with_a_right_on_it() {
     assert!(named.message().contains("'ftqueue purge secret --state dead'"), "{named}");
     assert!(!named.message().contains("more workers"), "{named}");
 
-    other.send("own", ["a small queue goes on"]).await.unwrap();
+    other.send_jobs("own", ["a small queue goes on"]).await.unwrap();
     let hidden = tokio::time::timeout(LIMIT, refusal_of(&other, "own")).await.unwrap();
     assert!(hidden.message().contains("Another queue"), "{hidden}");
     assert!(!format!("{hidden:?}").contains("secret"), "{hidden:?}");

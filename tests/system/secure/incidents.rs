@@ -1,7 +1,7 @@
 //! Who learns of a cancelled job, and what the audit log says of changed items.
 
 use ftqueue::testing::proto::{CheckLeasesRequest, CheckLeasesResponse};
-use ftqueue::{NewJob, Receive};
+use ftqueue::{NewJob, ReceiveOptions};
 use prost::Message as _;
 
 use super::line::{Line, tls};
@@ -16,8 +16,11 @@ async fn only_a_caller_that_works_on_a_queue_learns_of_its_cancelled_jobs() {
     let admin = client(&cluster, site.options("admin"));
     let mut leases = Vec::new();
     for queue in ["own", "foreign", "own"] {
-        admin.send(queue, ["item"]).await.unwrap();
-        leases.push(admin.receive(&[queue], Receive::default()).await.unwrap().answer[0].lease);
+        admin.send_jobs(queue, ["item"]).await.unwrap();
+        leases.push(
+            admin.receive_jobs(&[queue], ReceiveOptions::default()).await.unwrap().answer.jobs[0]
+                .lease,
+        );
     }
     for queue in ["own", "foreign"] {
         assert_eq!(site.run(&cluster, "admin", &["cancel", queue, "1"]).exit, 0);

@@ -38,7 +38,7 @@ async fn start() -> (Site, Cluster, Client) {
 /// A job dies in `to`, and becomes a dead letter in `from`.
 async fn bury_secret(admin: &Client) {
     admin.update_queue("to", QueueUpdate::default().dead_queue("from")).await.unwrap();
-    admin.send("to", ["secret"]).await.unwrap();
+    admin.send_jobs("to", ["secret"]).await.unwrap();
     let long = ReceiveOptions::default().lease(Duration::from_secs(3_600));
     let lease = admin.receive_jobs(&["to"], long).await.unwrap().answer.jobs[0].lease;
     admin.release(&[lease], Release::failed("no").dead()).await.unwrap();
@@ -53,7 +53,7 @@ async fn ready(admin: &Client) -> [u64; 2] {
 #[tokio::test]
 async fn a_move_needs_each_of_its_rights() {
     let (site, cluster, admin) = start().await;
-    admin.send("from", ["secret"]).await.unwrap();
+    admin.send_jobs("from", ["secret"]).await.unwrap();
     for (caller, _, expected) in CALLERS {
         assert_eq!(ready(&admin).await, [1, 0], "before {caller}");
         let own = client(&cluster, site.options(caller));

@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use ftqueue::{Client, NewJob, Receive, ReceiveOptions, RequestName};
+use ftqueue::{Client, NewJob, ReceiveOptions, RequestName};
 use rustix::process::Signal;
 
 use super::line::{Line, STATUS, scrape, tls};
@@ -45,7 +45,7 @@ async fn a_request_name_belongs_to_its_caller_whatever_its_token() {
     let cluster = site.start(1, &[]).await;
     let [admin, worker] = ["admin", "worker"].map(|name| client(&cluster, site.options(name)));
     let queue = admin.create(7).await.unwrap().answer;
-    admin.send("7", ["1", "2"]).await.unwrap();
+    admin.send_jobs("7", ["1", "2"]).await.unwrap();
     let pop = async |client: &Client| {
         let name = RequestName { client: "same".into(), number: 1 };
         client.named(name).pop(queue).await.map(|popped| (popped.answer, popped.duplicate)).unwrap()
@@ -78,7 +78,7 @@ async fn a_receive_that_waits_gets_no_job_once_its_permission_is_gone() {
         let less = site.read("callers.toml").replace("'gone', ", "");
         change(&cluster, IN_FORCE, || site.write("callers.toml", &less)).await;
         for queue in ["gone", "kept"] {
-            admin.send(queue, ["job"]).await.unwrap();
+            admin.send_jobs(queue, ["job"]).await.unwrap();
         }
     };
     let (gone, kept, ()) =
@@ -110,8 +110,11 @@ async fn an_ack_finishes_only_the_callers_own_items() {
     let [admin, worker] = ["admin", "worker"].map(|name| client(&cluster, site.options(name)));
     let mut leases = Vec::new();
     for queue in ["foreign", "own", "foreign"] {
-        admin.send(queue, ["item"]).await.unwrap();
-        leases.push(admin.receive(&[queue], Receive::default()).await.unwrap().answer[0].lease);
+        admin.send_jobs(queue, ["item"]).await.unwrap();
+        leases.push(
+            admin.receive_jobs(&[queue], ReceiveOptions::default()).await.unwrap().answer.jobs[0]
+                .lease,
+        );
     }
     assert_eq!(worker.ack(&leases).await.unwrap().answer, [leases[0], leases[2]]);
     assert_eq!(admin.ack(&leases).await.unwrap().answer, [leases[1]]);
@@ -193,7 +196,8 @@ async fn many_busy_queues_take_no_metrics_from_a_team_and_its_page_has_only_its_
     for (queue, task, count) in large.chain([("small.mail".to_owned(), "greet", 2)]) {
         let jobs = (0..count).map(|_| NewJob::new("x").header("task", task));
         admin.send_jobs(&queue, jobs).await.unwrap();
-        let received = admin.receive(&[&queue], Receive::default()).await.unwrap().answer;
+        let received =
+            admin.receive_jobs(&[&queue], ReceiveOptions::default()).await.unwrap().answer.jobs;
         admin.ack(&[received[0].lease]).await.unwrap();
     }
     let wanted = [

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ftqueue::testing::proto::*;
-use ftqueue::{Client, Receive};
+use ftqueue::{Client, ReceiveOptions};
 use prost::Message as _;
 use prost_types::FileDescriptorSet;
 use tonic::Status;
@@ -237,9 +237,9 @@ async fn target(admin: &Client, whose: Whose, number: i64) -> Target {
         return Target { label, queue_id: 1 << 40, lease: 1 << 60, item: 1 };
     }
     let (queue_id, name) = (admin.create(label).await.unwrap().answer, label.to_string());
-    admin.send(&name, ["1", "2"]).await.unwrap();
-    let long = Receive { lease: Some(Duration::from_secs(3_600)), ..Receive::default() };
-    let item = admin.receive(&[&name], long).await.unwrap().answer.remove(0);
+    admin.send_jobs(&name, ["1", "2"]).await.unwrap();
+    let long = ReceiveOptions::default().lease(Duration::from_secs(3_600));
+    let item = admin.receive_jobs(&[&name], long).await.unwrap().answer.jobs.remove(0);
     Target { label, queue_id, lease: item.lease, item: item.id }
 }
 
@@ -265,7 +265,7 @@ async fn each_method_needs_its_right_and_no_other_will_do() {
         {
             let target = target(&admin, whose, numbers.next().unwrap()).await;
             let name = target.label.to_string();
-            let state = async || admin.list_queues(&name, 1, None).await.unwrap().answer;
+            let state = async || admin.describe_queues(&name, 1, None).await.unwrap().answer;
             let before = state().await;
             let (needs, by, request) = row(&path, target);
             // A replica makes one backup at a time, and that of the caller before may not have ended yet.

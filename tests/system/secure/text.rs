@@ -1,6 +1,6 @@
 //! What users wrote stays text wherever it is shown.
 
-use ftqueue::{Receive, Release};
+use ftqueue::{ReceiveOptions, Release};
 
 use super::line::{scrape, tls};
 use super::site::{Site, client};
@@ -27,7 +27,9 @@ async fn names_headers_errors_and_bodies_stay_text() {
     let send = ["send", HOSTILE, HOSTILE, HOSTILE, "--header", &header, "--json"];
     assert_eq!(site.run(&cluster, "admin", &send).object()["queue"], HOSTILE);
     let admin = client(&cluster, site.options("admin"));
-    let lease = admin.receive(&[HOSTILE], Receive::default()).await.unwrap().answer[0].lease;
+    let lease =
+        admin.receive_jobs(&[HOSTILE], ReceiveOptions::default()).await.unwrap().answer.jobs[0]
+            .lease;
     admin.release(&[lease], Release::failed(HOSTILE)).await.unwrap();
     is_text(&site.run(&cluster, "admin", &["receive", HOSTILE, "--json"]).out);
     let named = ["create", "7", "--client", HOSTILE, "--number", "1", "--json"];

@@ -1,6 +1,6 @@
 //! The rights on topics: they must cover a whole pattern, and a subscription that can hold up publishers needs both.
 
-use ftqueue::{CallError, Commit, NewSubscription, Receive};
+use ftqueue::{CallError, Commit, NewSubscription, ReceiveOptions};
 
 use super::site::{Site, client};
 use crate::tool::run;
@@ -56,8 +56,9 @@ async fn a_commit_needs_the_right_on_each_topic_and_none_on_its_subscribers() {
     let cluster = site.start(1, &[("FTQUEUE_DURABILITY", "async")]).await;
     let [admin, stage] = ["admin", "stage"].map(|name| client(&cluster, site.options(name)));
     admin.subscribe("audit", "*").await.unwrap();
-    admin.send("in", ["job"]).await.unwrap();
-    let lease = stage.receive(&["in"], Receive::default()).await.unwrap().answer[0].lease;
+    admin.send_jobs("in", ["job"]).await.unwrap();
+    let lease =
+        stage.receive_jobs(&["in"], ReceiveOptions::default()).await.unwrap().answer.jobs[0].lease;
     let commit = || Commit::default().ack(lease).publish("order.paid", ["7"]);
     for (commit, expected) in [
         (commit().publish("user", ["ada"]), "publish on topic user"),

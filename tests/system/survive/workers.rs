@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use ftqueue::{Client, Item, Release, RequestName, Worker};
+use ftqueue::{Client, Job, Release, RequestName, Worker};
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::sleep;
@@ -127,13 +127,13 @@ async fn works_on_jobs() {
     let endpoints = std::env::var("FTQUEUE_ENDPOINTS").unwrap();
     let worker = Worker::new(client(&endpoints), [QUEUE]).lease(LEASE);
     let mut told = signal(SignalKind::terminate()).unwrap();
-    let job = |item: Item| work_on(PathBuf::from(&lines), item);
-    worker.run(job, async { told.recv().await.unwrap() }).await.unwrap();
+    let job = |item: Job| work_on(PathBuf::from(&lines), item);
+    worker.run_jobs(job, async { told.recv().await.unwrap() }).await.unwrap();
 }
 
 /// What [`SCRIPT`] does.
-async fn work_on(lines: PathBuf, item: Item) -> Result<(), Release> {
-    let Item { id, attempts, lease, body, .. } = item;
+async fn work_on(lines: PathBuf, item: Job) -> Result<(), Release> {
+    let Job { id, attempts, lease, body, .. } = item;
     let worker = std::env::var("WORKER")?;
     let text = String::from_utf8(body)?;
     let (job, seconds) = text.trim().split_once(' ').ok_or_else(|| Release::failed("no job"))?;
@@ -149,8 +149,9 @@ async fn work_on(lines: PathBuf, item: Item) -> Result<(), Release> {
 
 /// How many items are in the queue: ready ones, and others.
 async fn counts(client: &Client) -> (u64, u64) {
-    let queues = client.list_queues(QUEUE, 1, None).await.unwrap().answer.entries;
-    let counts = |queue: &ftqueue::Queue| (queue.ready, queue.leased + queue.delayed + queue.dead);
+    let queues = client.describe_queues(QUEUE, 1, None).await.unwrap().answer.entries;
+    let counts =
+        |queue: &ftqueue::QueueInfo| (queue.ready, queue.leased + queue.delayed + queue.dead);
     queues.first().map_or((0, 0), counts)
 }
 
@@ -172,7 +173,7 @@ async fn produce(
             };
             let body = format!("{job} {}.{:03}\n", milliseconds / 1_000, milliseconds % 1_000);
             let name = RequestName { client: format!("job-{job}").into(), number: 1 };
-            let ids = client.named(name).send(QUEUE, [body]).await.unwrap().answer;
+            let ids = client.named(name).send_jobs(QUEUE, [body]).await.unwrap().answer;
             items.insert(job, ids[0]);
         }
         sleep(Duration::from_millis(50)).await;
@@ -292,7 +293,7 @@ async fn workers_are_killed_at_random() {
             (fewest, progress) = (ready + others, Instant::now());
         }
         if progress.elapsed() > LIMIT {
-            let some = client.list_items(QUEUE, None, 5, None).await.unwrap().answer;
+            let some = client.list_jobs(QUEUE, None, 5, None).await.unwrap().answer;
             panic!("some jobs are left over: {:#?}", some.entries);
         }
         sleep(Duration::from_millis(100)).await;

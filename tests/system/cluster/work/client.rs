@@ -1,15 +1,16 @@
-//! Options, policies, commits and riding acks through the Rust client, also at a replica that is too old for them.
+//! Options, policies, commits and riding acks through the Rust client.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::SystemTime;
 
 use ftqueue::{
-    CallError, Client, ClientOptions, Commit, Job, NewJob, NewSchedule, Outcome, QueueUpdate,
-    ReceiveOptions, Release, Remove, Trouble, Worker,
+    CallError, Change, Client, ClientOptions, Commit, Job, NewJob, NewSchedule, Outcome,
+    QueueUpdate, ReceiveOptions, Release, Target, Trouble, Worker,
 };
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
+use tonic::Code;
 
 use super::proxy::{Mode, Proxy};
 use super::*;
@@ -48,69 +49,52 @@ fn watched(client: Client) -> (Worker, Arc<Mutex<Vec<String>>>) {
     (Worker::new(client, ["q"]).on_trouble(tell), troubles)
 }
 
-#[tokio::test]
-async fn an_older_replica_ignores_nothing_silently() {
-    let cluster = with_items(1).await;
-    let older = Proxy::start(&cluster, Mode::Older).await;
-    let client = client_of(&[older.address]);
-    let before = (queues(&cluster), peek(&cluster));
-    let refused = |error: CallError| {
-        assert_eq!((error.reason(), error.outcome()), ("METHOD_UNKNOWN", Outcome::NotExecuted));
-        assert!(error.message().contains("upgrade all replicas") && !error.is_temporary());
-    };
-    let job = || NewJob::new("x");
-    let (delayed, due) = (job().delay(HOUR), job().due_time(SystemTime::now()));
-    let with_options =
-        [delayed, due, job().ttl(HOUR), job().priority(-1), job().group("g"), job().key("k")];
-    for with_option in with_options.clone() {
-        refused(client.send_jobs("q", [job(), with_option]).await.unwrap_err());
-    }
-    // No call went on until its timeout.
-    assert_eq!(older.count("commit"), with_options.len());
-    let update = QueueUpdate::default().max_attempts(3).max_items(5);
-    refused(client.update_queue("q", update.clone()).await.unwrap_err());
-    refused(client.update_queue("new", update.clone()).await.unwrap_err());
-    refused(client.remove_by_key("q", "k").await.unwrap_err());
-    refused(client.get_job("q", 1).await.unwrap_err());
-    refused(client.set_schedule("q", "s", NewSchedule::new("* * * * *", "")).await.unwrap_err());
-    let plain = || QueueUpdate::default().max_attempts(3);
-    // Release 0.3.0 knows policies and commits, but not these.
-    for error in [
-        client.update_queue("q", update.clone().max_age(HOUR)).await.unwrap_err(),
-        client.update_queue("q", update.clone().max_idle(HOUR)).await.unwrap_err(),
-        client.update_queue("q", update.clone().key_window(HOUR)).await.unwrap_err(),
-        client.update_queue("q", update.clone().dead_queue("failed")).await.unwrap_err(),
-        client.update_queue("q", plain().annotation("a", "b")).await.unwrap_err(),
-        client.update_queue("q", plain().remove_annotation("a")).await.unwrap_err(),
-        client.update_queue("q", plain().must_be_new(true)).await.unwrap_err(),
-        client.update_queue("new", plain().must_exist(true)).await.unwrap_err(),
-        client.receive_jobs(&["q"], ReceiveOptions::default().runs(true)).await.unwrap_err(),
-        client
-            .receive_jobs(&["q"], ReceiveOptions::default().keep_first_time(true))
-            .await
-            .unwrap_err(),
-        client.move_jobs("q", None, None, drop).await.unwrap_err(),
-        client.commit(Commit::default().publish("t", ["x"])).await.unwrap_err(),
-        client.publish("t", ["x"]).await.unwrap_err(),
-        client.subscribe("q", "t").await.unwrap_err(),
-    ] {
-        assert!(error.message().contains("to 0.4.0"), "{error}");
-        refused(error);
-    }
-    let behind_proxy = client_of(&[Proxy::start(&cluster, Mode::IgnoresAges).await.address]);
-    let ignored = behind_proxy.update_queue("q", QueueUpdate::default().max_age(HOUR)).await;
-    assert_eq!(ignored.unwrap_err().reason(), "BAD_ANSWER");
-    assert_eq!((queues(&cluster), peek(&cluster)), before);
-    assert_eq!(client.send_jobs("q", ["plain"]).await.unwrap().answer, [2]);
+const UNUPGRADED: [(Code, &str); 2] =
+    [(Code::Unimplemented, "METHOD_UNKNOWN"), (Code::Unavailable, "UPGRADE_UNDER_WAY")];
 
-    let both = || client_of(&[older.address, cluster.replicas[0].grpc]);
-    assert_eq!(
-        both().send_jobs("q", [job().key("k"), job().key("k")]).await.unwrap().answer,
-        [3, 0]
-    );
-    let queue = both().update_queue("q", update).await.unwrap().answer;
-    assert_eq!((queue.max_attempts, queue.policy().unwrap().max_items), (3, 5));
-    assert_eq!(both().remove_by_key("q", "k").await.unwrap().answer, 1);
+#[tokio::test]
+async fn a_client_sends_nothing_until_the_upgrade_has_finished_but_the_commands_do() {
+    let cluster = with_items(0).await;
+    for (code, reason) in UNUPGRADED {
+        let proxy = Proxy::start(&cluster, Mode::Unupgraded(usize::MAX, code, reason)).await;
+        let options = ClientOptions::default().timeout(Duration::from_secs(3));
+        let error =
+            Client::new([proxy.address.into()], options).send_jobs("q", ["x"]).await.unwrap_err();
+        assert_eq!((error.reason(), error.outcome()), (reason, Outcome::NotExecuted));
+        assert!(error.message().contains("upgrade the replicas first"), "{error}");
+        let checks = proxy.count("check_release");
+        assert_eq!(proxy.count("push"), 0);
+
+        let words = [
+            "send",
+            "q",
+            "x",
+            "--key",
+            reason,
+            "--replace",
+            "--endpoints",
+            &proxy.address.to_string(),
+        ];
+        let sent = tokio::process::Command::from(command(&cluster, &words)).output().await.unwrap();
+        assert!(sent.status.success(), "{sent:?}");
+        assert_eq!(
+            ["push", "commit", "get_key", "check_release"].map(|it| proxy.count(it)),
+            [1, 0, 0, checks]
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_worker_waits_for_the_upgrade_and_its_client_checks_no_more_after_that() {
+    let cluster = with_items(3).await;
+    let (code, reason) = UNUPGRADED[0];
+    let proxy = Proxy::start(&cluster, Mode::Unupgraded(2, code, reason)).await;
+    let ((worker, troubles), client) = (watched(client_of(&[proxy.address])), direct(&cluster));
+    let working = worker.run_jobs(async |_| Ok(()), until_empty(&client));
+    timeout(LIMIT, working).await.unwrap().unwrap();
+    let told = troubles.lock().unwrap();
+    assert!(told.len() == 2 && told[0].contains("finished its upgrade"), "{told:?}");
+    assert_eq!(proxy.count("check_release"), 3);
 }
 
 #[tokio::test]
@@ -200,8 +184,7 @@ async fn bad_values_are_refused_by_field_name_and_change_nothing() {
     }
     let named = ReceiveOptions::default().acks([lease]).worker(&long);
     refused(client.receive_jobs(&["q"], named).await.unwrap_err(), "worker");
-    refused(client.get_job_by_key("q", &long).await.unwrap_err(), "key");
-    refused(client.remove_by_key("q", &long).await.unwrap_err(), "key");
+    refused(client.get_job("q", Target::Key(&long)).await.unwrap_err(), "key");
     assert_eq!(queues(&cluster), before);
 }
 
@@ -212,7 +195,10 @@ async fn a_refused_commit_says_why_and_keeps_its_leases() {
     client.update_queue("next", QueueUpdate::default().max_items(1)).await.unwrap();
     let leased = take(&client, ReceiveOptions::default().max_items(2)).await.jobs;
     let first = || Commit::default().ack(leased[0].lease);
-    client.remove_items("q", Remove::Ids(&[leased[1].id])).await.unwrap();
+    client
+        .change_jobs("q", Change::Remove, &[leased[1].id].into_iter().collect(), drop)
+        .await
+        .unwrap();
     for (commit, reason) in [
         (first().send("other", ["a"]).send("next", ["b", "c"]), "QUEUE_AT_LIMIT"),
         (first().ack(leased[1].lease).send("other", ["a"]), "LEASE_LOST"),
@@ -225,33 +211,31 @@ async fn a_refused_commit_says_why_and_keeps_its_leases() {
     let commit = first().send("other", [keyed.clone(), keyed]).send("next", ["b"]);
     assert_eq!(client.commit(commit).await.unwrap().answer, [1, 0, 1]);
     assert_eq!(client.get_job("q", leased[0].id).await.unwrap_err().reason(), "ITEM_NOT_FOUND");
-    assert_eq!(client.get_job_by_key("other", "k").await.unwrap().answer.body, b"a");
+    assert_eq!(client.get_job("other", Target::Key("k")).await.unwrap().answer.body, b"a");
 }
 
 #[tokio::test]
 async fn acks_ride_on_a_receive_and_are_done_before_it_waits() {
-    for mode in [Mode::Faithful, Mode::Older] {
-        let cluster = with_items(2).await;
-        let client = client_of(&[Proxy::start(&cluster, mode).await.address]);
-        let first = take(&client, ReceiveOptions::default()).await.jobs[0].lease;
-        let second = take(&client, ReceiveOptions::default().acks([first])).await;
-        assert_eq!((second.jobs[0].id, second.lost.len()), (2, 0));
-        let waiting = |lease| ReceiveOptions::default().acks([lease]).wait(HOUR);
-        let again = timeout(LIMIT, client.receive_jobs(&["q"], waiting(first))).await;
-        let again = again.unwrap().unwrap().answer;
-        assert_eq!((again.lost, again.was_repeated), (vec![first], false));
-        tokio::select! {
-            ended = client.receive_jobs(&["q"], waiting(second.jobs[0].lease)) => panic!("{ended:?}"),
-            acked = timeout(LIMIT / 2, until_empty(&client)) => acked.unwrap(),
-        }
+    let cluster = with_items(2).await;
+    let client = direct(&cluster);
+    let first = take(&client, ReceiveOptions::default()).await.jobs[0].lease;
+    let second = take(&client, ReceiveOptions::default().acks([first])).await;
+    assert_eq!((second.jobs[0].id, second.lost.len()), (2, 0));
+    let waiting = |lease| ReceiveOptions::default().acks([lease]).wait(HOUR);
+    let again = timeout(LIMIT, client.receive_jobs(&["q"], waiting(first))).await;
+    let again = again.unwrap().unwrap().answer;
+    assert_eq!((again.lost, again.was_repeated), (vec![first], false));
+    tokio::select! {
+        ended = client.receive_jobs(&["q"], waiting(second.jobs[0].lease)) => panic!("{ended:?}"),
+        acked = timeout(LIMIT / 2, until_empty(&client)) => acked.unwrap(),
     }
 }
 
 #[tokio::test]
 async fn a_worker_acks_each_job_whatever_becomes_of_its_receives() {
-    for mode in [Mode::Faithful, Mode::Older, Mode::LosesAnswer, Mode::HoldsReceives] {
+    for mode in [Mode::Faithful, Mode::LosesAnswer, Mode::HoldsReceives] {
         // A lost answer would have the next item, and a receive that hangs keeps its job's place.
-        let items = if matches!(mode, Mode::Faithful | Mode::Older) { 20 } else { 1 };
+        let items = if mode == Mode::Faithful { 20 } else { 1 };
         let cluster = with_items(items).await;
         let proxy = Proxy::start(&cluster, mode).await;
         let ((worker, troubles), client) = (watched(client_of(&[proxy.address])), direct(&cluster));
@@ -290,7 +274,9 @@ async fn a_worker_tells_of_a_lease_that_was_lost_before_its_ack_or_commit() {
         let job = |job: Job| {
             let (client, follow_ups) = (client.clone(), follow_ups.clone());
             async move {
-                client.remove_items("q", Remove::Ids(&[job.id])).await?;
+                client
+                    .change_jobs("q", Change::Remove, &[job.id].into_iter().collect(), drop)
+                    .await?;
                 Ok(follow_ups)
             }
         };

@@ -2,7 +2,7 @@
 
 use std::future::pending;
 
-use ftqueue::{Client, ClientOptions, Item, Worker};
+use ftqueue::{Client, ClientOptions, Job, Worker};
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
@@ -16,7 +16,7 @@ fn worker(cluster: &Cluster, options: ClientOptions) -> Worker {
 #[tokio::test]
 async fn the_last_error_names_a_panic_or_the_time_limit() {
     let (cluster, last) = (with_items(2).await, Notify::new());
-    let job = |item: Item| {
+    let job = |item: Job| {
         if item.id == 2 {
             last.notify_one();
         }
@@ -29,7 +29,7 @@ async fn the_last_error_names_a_panic_or_the_time_limit() {
         }
     };
     let worker = worker(&cluster, ClientOptions::default()).time_limit(Duration::from_millis(500));
-    timeout(LIMIT, worker.run(job, last.notified())).await.unwrap().unwrap();
+    timeout(LIMIT, worker.run_jobs(job, last.notified())).await.unwrap().unwrap();
     let items = peek(&cluster);
     assert_eq!(items[0]["last_error"], "the job panicked: no such address");
     assert_eq!(items[1]["last_error"], "stopped at the time limit of 500ms");
@@ -39,7 +39,7 @@ async fn the_last_error_names_a_panic_or_the_time_limit() {
 async fn a_worker_with_a_malformed_token_ends() {
     let cluster = with_items(1).await;
     let options = ClientOptions::default().timeout(Duration::from_secs(1)).token("Bearer ftq_x");
-    let ended = timeout(LIMIT, worker(&cluster, options).run(|_| pending(), pending())).await;
+    let ended = timeout(LIMIT, worker(&cluster, options).run_jobs(|_| pending(), pending())).await;
     assert!(ended.unwrap().unwrap_err().message().contains("expected one token"));
 }
 
@@ -48,7 +48,10 @@ async fn a_job_that_is_on_its_way_at_a_stop_goes_back() {
     let cluster = with_items(1).await;
     let proxy = Proxy::start(&cluster, Mode::Faithful).await;
     let worker = Worker::new(Client::new([proxy.address.into()], ClientOptions::default()), ["q"]);
-    timeout(LIMIT, worker.run(|_| pending(), proxy.answers.notified())).await.unwrap().unwrap();
+    timeout(LIMIT, worker.run_jobs(|_| pending(), proxy.answers.notified()))
+        .await
+        .unwrap()
+        .unwrap();
     let job = &peek(&cluster)[0];
     assert!(job["state"] == "ready" && job["attempts"] == 0, "{job}");
 }

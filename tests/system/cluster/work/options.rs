@@ -44,8 +44,8 @@ async fn a_policy_is_set_shown_and_reset() {
     let cluster = Cluster::start(1).await;
     let set = "set q --create --max-items 1 --max-bytes 2KiB --max-leased 3 --max-leased-per-group 4 --rate 5/m \
         --retry-delay 6s --max-retry-delay 7m --retry-jitter --keep-keys 8h --key-window 12h --keep-dead 9d --max-age 10d --max-idle 11d";
-    let all = "q: lease 1m, 20 attempts, at most 1 item, at most 2.0 KiB, 3 at a time, 4 at a time per group, rate 5/m, \
-        retries after 6s to 7m with jitter, keys kept for 8h, key window 12h, dead items kept for 9d, items removed after 10d, deleted if idle for 11d\n";
+    let all = "q: lease 1m, 20 attempts, at most 1 job, at most 2.0 KiB, 3 at a time, 4 at a time per group, rate 5/m, \
+        retries after 6s to 7m with jitter, keys kept for 8h, key window 12h, dead jobs kept for 9d, jobs removed after 10d, deleted if idle for 11d\n";
     assert_eq!(said(&cluster, set).0, all);
     assert_eq!(ok(&cluster, &words("set q")), all);
     ok(&cluster, &words("send q abc"));
@@ -71,7 +71,8 @@ async fn a_policy_is_set_shown_and_reset() {
 async fn annotations_and_a_dead_queue_are_set_shown_and_removed() {
     let cluster = with_items(0).await;
     let set = |flags: &str| ok(&cluster, &words(&format!("set a --create {flags}")));
-    let shown = "a: lease 1m, 20 attempts, dead queue q\n  owner = ada\n  raw = a=\\u{1b}[2J\n";
+    let shown =
+        "a: lease 1m, 20 attempts, dead-letter queue q\n  owner = ada\n  raw = a=\\u{1b}[2J\n";
     assert_eq!(set("--dead-queue q --annotation owner=ada --annotation raw=a=\x1b[2J"), shown);
     let queue = json(&cluster, &["set", "a"]).remove(0);
     assert_eq!(queue["annotations"], json!({ "owner": "ada", "raw": "a=\x1b[2J" }));

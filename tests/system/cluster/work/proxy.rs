@@ -1,4 +1,4 @@
-//! A server in front of a real replica, which behaves as release 0.2.0 does or spoils receives.
+//! A server in front of a real replica, which spoils some calls.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
@@ -18,13 +18,11 @@ use crate::cluster::Cluster;
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum Mode {
     Faithful,
-    /// It lacks the later methods, and ignores the later fields.
-    Older,
-    /// It ignores `max_age` and `max_idle`, as if it passed that call alone to release 0.3.0.
-    IgnoresAges,
+    /// It refuses so many checks of the release with this code and reason.
+    Unupgraded(usize, Code, &'static str),
     /// It loses the answer to the first receive with acks.
     LosesAnswer,
-    /// It loses the first answer of one of the later methods.
+    /// It loses the first answer of this method.
     LosesFirst(&'static str),
     /// It loses all answers of that method.
     LosesAll(&'static str),
@@ -34,8 +32,6 @@ pub(crate) enum Mode {
     HoldsChanges,
     /// After the first retry in the queue `q`, 100 items die before the caller gets its answer.
     KillsFirstRetried,
-    /// It refuses a delay of over 12 h with this code and reason, and does not tell a queue's limit of attempts.
-    Before0_5(Code, &'static str),
 }
 
 #[derive(Clone)]
@@ -78,15 +74,12 @@ impl Proxy {
         self.replica.clone()
     }
 
-    async fn spoil(&self, mut request: ReceiveRequest) -> Answer<ReceiveResponse> {
+    async fn spoil(&self, request: ReceiveRequest) -> Answer<ReceiveResponse> {
         let mut replica = self.to("riding");
-        match self.mode {
-            Mode::Older => request.acks.clear(),
-            Mode::HoldsReceives => std::future::pending().await,
-            _ => {}
+        if self.mode == Mode::HoldsReceives {
+            std::future::pending::<()>().await;
         }
-        let mut answer = replica.receive(request).await?;
-        answer.get_mut().acks_done &= self.mode != Mode::Older;
+        let answer = replica.receive(request).await?;
         if self.mode == Mode::LosesAnswer && self.count("riding") == 1 {
             return Err(Status::unavailable("the answer is lost"));
         }
@@ -103,59 +96,31 @@ fn refusal(code: Code, reason: &str, message: &str) -> Status {
 }
 
 macro_rules! service {
-    (same: [$($same:ident $request:ident $response:ident,)*] later: [$($later:ident $asked:ident $answered:ident,)*]) => {
+    ($($method:ident $asked:ident $answered:ident,)*) => {
         #[tonic::async_trait]
         impl Queues for Proxy {
-            $(async fn $same(&self, request: Request<$request>) -> Answer<$response> {
-                self.to(stringify!($same)).$same(request.into_inner()).await
-            })*
-
-            $(async fn $later(&self, request: Request<$asked>) -> Answer<$answered> {
-                let mut replica = self.to(stringify!($later));
-                if self.mode == Mode::Older {
-                    return Err(refusal(Code::Unimplemented, "METHOD_UNKNOWN", "no such method"));
-                }
-                if self.mode == Mode::HoldsChanges && stringify!($later) == "change_items" && self.count("change_items") == 1 {
+            $(async fn $method(&self, request: Request<$asked>) -> Answer<$answered> {
+                let mut replica = self.to(stringify!($method));
+                if self.mode == Mode::HoldsChanges && stringify!($method) == "change_items" && self.count("change_items") == 1 {
                     self.held.notify_one();
                     self.answers.notified().await;
                 }
-                let answer = replica.$later(request.into_inner()).await;
-                if self.mode == Mode::LosesAll(stringify!($later))
-                    || self.mode == Mode::LosesFirst(stringify!($later)) && self.count(stringify!($later)) == 1
+                let answer = replica.$method(request.into_inner()).await;
+                if self.mode == Mode::LosesAll(stringify!($method))
+                    || self.mode == Mode::LosesFirst(stringify!($method)) && self.count(stringify!($method)) == 1
                 {
                     return Err(Status::unavailable("the answer is lost"));
                 }
                 answer
             })*
 
-            async fn push(&self, request: Request<PushRequest>) -> Answer<PushResponse> {
-                let mut request = request.into_inner();
-                for item in request.items.iter_mut().filter(|_| self.mode == Mode::Older) {
-                    let (body, headers) = (item.body.clone(), item.headers.clone());
-                    *item = NewItem { body, headers, ..NewItem::default() };
-                }
-                self.to("push").push(request).await
-            }
-
-            async fn set_queue(&self, request: Request<SetQueueRequest>) -> Answer<SetQueueResponse> {
-                let mut request = request.into_inner();
-                request.policy.take_if(|_| self.mode == Mode::Older);
-                let forget = |policy: Option<&mut Policy>| {
-                    if let Some(policy) = policy.filter(|_| self.mode == Mode::IgnoresAges) {
-                        (policy.max_age, policy.max_idle) = (None, None);
-                    }
-                };
-                forget(request.policy.as_mut());
-                let mut answer = self.to("set_queue").set_queue(request).await?;
-                forget(answer.get_mut().queue.as_mut().and_then(|queue| queue.policy.as_mut()));
-                Ok(answer)
-            }
-
-            async fn release(&self, request: Request<ReleaseRequest>) -> Answer<ReleaseResponse> {
-                let is_long = request.get_ref().delay.is_some_and(|delay| delay.seconds > 12 * 3_600);
+            async fn check_release(&self, request: Request<CheckReleaseRequest>) -> Answer<CheckReleaseResponse> {
+                let mut replica = self.to("check_release");
                 match self.mode {
-                    Mode::Before0_5(code, reason) if is_long => Err(refusal(code, reason, "too long")),
-                    _ => self.to("release").release(request.into_inner()).await,
+                    Mode::Unupgraded(times, code, reason) if self.count("check_release") <= times => {
+                        Err(refusal(code, reason, "not yet"))
+                    }
+                    _ => replica.check_release(request.into_inner()).await,
                 }
             }
 
@@ -174,11 +139,8 @@ macro_rules! service {
             async fn receive(&self, request: Request<ReceiveRequest>) -> Answer<ReceiveResponse> {
                 let request = request.into_inner();
                 if request.acks.is_empty() {
-                    let mut answer = self.to("receive").receive(request).await?;
+                    let answer = self.to("receive").receive(request).await?;
                     self.answers.notify_one();
-                    if matches!(self.mode, Mode::Before0_5(..)) {
-                        answer.get_mut().items.iter_mut().for_each(|item| item.max_attempts = None);
-                    }
                     return Ok(answer);
                 }
                 self.spoil(request).await
@@ -188,37 +150,35 @@ macro_rules! service {
 }
 
 service! {
-    same: [
-        ack AckRequest AckResponse,
-        renew RenewRequest RenewResponse,
-        delete_queue DeleteQueueRequest DeleteQueueResponse,
-        list_queues ListQueuesRequest ListQueuesResponse,
-        list_items ListItemsRequest ListItemsResponse,
-        remove_items RemoveItemsRequest RemoveItemsResponse,
-    ]
-    later: [
-        commit CommitRequest CommitResponse,
-        get_item GetItemRequest GetItemResponse,
-        set_schedule SetScheduleRequest SetScheduleResponse,
-        delete_schedule DeleteScheduleRequest DeleteScheduleResponse,
-        list_schedules ListSchedulesRequest ListSchedulesResponse,
-        check_leases CheckLeasesRequest CheckLeasesResponse,
-        check_release CheckReleaseRequest CheckReleaseResponse,
-        find_items FindItemsRequest FindItemsResponse,
-        change_items ChangeItemsRequest ChangeItemsResponse,
-        get_key GetKeyRequest GetKeyResponse,
-        get_queue GetQueueRequest GetQueueResponse,
-        move_items MoveItemsRequest MoveItemsResponse,
-        move_items_by_id MoveItemsByIdRequest MoveItemsByIdResponse,
-        save SaveRequest SaveResponse,
-        list_results ListResultsRequest ListResultsResponse,
-        send_signal SendSignalRequest SendSignalResponse,
-        change_flow ChangeFlowRequest ChangeFlowResponse,
-        add_tracebacks AddTracebacksRequest AddTracebacksResponse,
-        free_key FreeKeyRequest FreeKeyResponse,
-        publish PublishRequest PublishResponse,
-        subscribe SubscribeRequest SubscribeResponse,
-        unsubscribe UnsubscribeRequest UnsubscribeResponse,
-        list_subscriptions ListSubscriptionsRequest ListSubscriptionsResponse,
-    ]
+    push PushRequest PushResponse,
+    set_queue SetQueueRequest SetQueueResponse,
+    release ReleaseRequest ReleaseResponse,
+    ack AckRequest AckResponse,
+    renew RenewRequest RenewResponse,
+    delete_queue DeleteQueueRequest DeleteQueueResponse,
+    list_queues ListQueuesRequest ListQueuesResponse,
+    list_items ListItemsRequest ListItemsResponse,
+    remove_items RemoveItemsRequest RemoveItemsResponse,
+    commit CommitRequest CommitResponse,
+    get_item GetItemRequest GetItemResponse,
+    set_schedule SetScheduleRequest SetScheduleResponse,
+    delete_schedule DeleteScheduleRequest DeleteScheduleResponse,
+    list_schedules ListSchedulesRequest ListSchedulesResponse,
+    check_leases CheckLeasesRequest CheckLeasesResponse,
+    find_items FindItemsRequest FindItemsResponse,
+    change_items ChangeItemsRequest ChangeItemsResponse,
+    get_key GetKeyRequest GetKeyResponse,
+    get_queue GetQueueRequest GetQueueResponse,
+    move_items MoveItemsRequest MoveItemsResponse,
+    move_items_by_id MoveItemsByIdRequest MoveItemsByIdResponse,
+    save SaveRequest SaveResponse,
+    list_results ListResultsRequest ListResultsResponse,
+    send_signal SendSignalRequest SendSignalResponse,
+    change_flow ChangeFlowRequest ChangeFlowResponse,
+    add_tracebacks AddTracebacksRequest AddTracebacksResponse,
+    free_key FreeKeyRequest FreeKeyResponse,
+    publish PublishRequest PublishResponse,
+    subscribe SubscribeRequest SubscribeResponse,
+    unsubscribe UnsubscribeRequest UnsubscribeResponse,
+    list_subscriptions ListSubscriptionsRequest ListSubscriptionsResponse,
 }

@@ -1,4 +1,4 @@
-//! The public interface of release 0.1.0.
+//! The types of the calls for integers, and the traits that programs rely on. The test is that it compiles.
 
 use std::collections::BTreeMap;
 use std::error::Error;
