@@ -53,7 +53,7 @@ run_tests() {
 other_node() (
     conda_install "$node_tools/../node-$1" "nodejs=$1" || exit
     PATH=$node_tools/../node-$1/bin:$PATH
-    local names=("TLS checks the name" "ends only one worker" "keeps its shutdown timeout")
+    local names=("TLS checks the name" "ends only one worker" "keeps its shutdown timeout" "loads a preload")
     node --experimental-strip-types --test --test-reporter=tap --test-timeout=500000 --test-force-exit \
         "${names[@]/#/--test-name-pattern=}" tests/{client,blocks}.test.ts >"$scratch/other" &&
         for name in "${names[@]}"; do grep -q "^ *ok .*$name" "$scratch/other" || { echo "no test: $name" && exit 1; }; done && exit

@@ -1,14 +1,15 @@
 import { inspect } from "node:util";
 import { type Caller, Client } from "./client/client.js";
 import { chosenName } from "./client/names.js";
-import type { ClientOptions } from "./client/settings.js";
+import { CLIENT_OPTIONS, type ClientOptions, checkOptions } from "./client/settings.js";
 import type { Item, ScheduleInput } from "./generated/api.js";
 import { declarationsOf, declareTasks } from "./tasks/declared.js";
 import { type Drift, driftOf } from "./tasks/drift.js";
 import { ON_FAILURE } from "./tasks/failure.js";
-import { argumentsOf, newEvent, type Outgoing, oneLine, type SendOptions, withCure } from "./tasks/items.js";
+import { argumentsOf, newEvent, type Outgoing, oneLine, type SendOptions } from "./tasks/items.js";
 import type { Hook, Logger } from "./tasks/registry.js";
-import type { QueueSettings } from "./tasks/settings.js";
+import { prepared, store } from "./tasks/sending.js";
+import { type QueueSettings, SETTINGS } from "./tasks/settings.js";
 import { type AnyTask, type Handler, Task, type TaskOptions } from "./tasks/task.js";
 import { revived } from "./tasks/values.js";
 import { isInJob } from "./worker/marks.js";
@@ -20,17 +21,9 @@ import { Worker, type WorkOptions } from "./worker/worker.js";
 export interface AppOptions extends ClientOptions {
   /**
    * Lets workers undo the schedules, subscriptions and settings that other releases with this name have declared.
-   * No other app of the cluster can have it. Without a name, workers only add and overwrite.
+   * No other app of the cluster can have it. Schedules and subscriptions need it. Without it, workers only overwrite settings.
    */
   name?: string;
-  /**
-   * Chooses the defaults of that release. With "0.6", each task and each topic has its own deduplication keys, a task's
-   * `maxAttempts` can exceed the queue's default, a child that is skipped for its key is no failure unless its result is
-   * read, a retry judges a join again, a call after a failed step fails only the attempt,
-   * a sender outside a job is refused what the app's own `parse` would refuse in a worker,
-   * and schedules and subscriptions need `name`. A live application can turn it on.
-   */
-  defaults?: "0.6";
   /** The queue of tasks that name none. Default: `default`. */
   queue?: string;
   /** Where workers log. Default: `console`. */
@@ -50,8 +43,6 @@ export class App {
   readonly settings = new Map<string, QueueSettings>();
   /** @internal */
   readonly name: string;
-  /** @internal */
-  readonly isCurrent: boolean;
   readonly #tasks = new Map<string, AnyTask>();
   /** The tasks for whose results a job has waited. */
   readonly #awaited = new Set<string>();
@@ -59,11 +50,11 @@ export class App {
   readonly #unfit = new Set<AnyTask>();
   readonly #queue: string;
 
-  constructor({ name = "", defaults, queue = "default", logger = console, ...options }: AppOptions = {}) {
-    if (defaults !== undefined && defaults !== "0.6")
-      throw new RangeError(`defaults can only be the text "0.6", not ${defaults}`);
+  /** Throws `TypeError` for an unknown option. It connects at the first call. */
+  constructor(given: AppOptions = {}) {
+    checkOptions(given, ["name", "queue", "logger", ...CLIENT_OPTIONS]);
+    const { name = "", queue = "default", logger = console, ...options } = given;
     this.name = name;
-    this.isCurrent = defaults !== undefined;
     this.client = new Client(options);
     this.logger = logger;
     this.#queue = queue;
@@ -89,6 +80,7 @@ export class App {
 
   /** Declares the settings of a queue. */
   queue(name: string, settings: QueueSettings): void {
+    checkOptions(settings, SETTINGS);
     this.settings.set(name, { ...this.settings.get(name), ...settings });
   }
 
@@ -101,9 +93,9 @@ export class App {
   /** Sends an event to each queue that subscribes to the topic. Returns how many have stored it. */
   async publish<A extends object>(topic: string, args: A, options: Omit<SendOptions<A>, "queue"> = {}): Promise<number> {
     const { idempotencyKey, timeout, signal, ...rest } = options;
-    const items = [this.hooked(this.checked(newEvent(topic, args, rest, this.isCurrent)), idempotencyKey).item];
-    const request = { topic, items, request: chosenName(idempotencyKey) };
-    return (await this.client.call("Publish", request, { timeout, signal }).catch(withCure(items))).stored;
+    const { item } = prepared(this, this.checked(newEvent(topic, args, rest)), idempotencyKey);
+    const request = chosenName(idempotencyKey);
+    return (await store([item], (items) => this.client.call("Publish", { topic, items, request }, { timeout, signal }))).stored;
   }
 
   /**
@@ -112,7 +104,7 @@ export class App {
    */
   async declare(): Promise<void> {
     if (this.name) await new Register(this).rememberAll();
-    for (const { store } of declarationsOf(this)) await store();
+    for (const declaration of declarationsOf(this)) await declaration.store();
     await declareTasks(this, this.handled());
     await noteRenames(this);
     await tellShared(this);
@@ -140,7 +132,7 @@ export class App {
 
   /** @internal */
   demandName(what: string): void {
-    if (!this.isCurrent || this.name) return;
+    if (this.name) return;
     throw new TypeError(
       `${what} would outlive its code: name the app, as in new App({ name: "shop" }), so that deploys remove it`,
     );
@@ -169,8 +161,6 @@ export class App {
    * @internal
    */
   checked(outgoing: Outgoing, { task, inJob }: { task?: AnyTask; inJob?: boolean } = {}): Outgoing {
-    // A program for 0.5.0 does not expect a subscriber's `parse` to run here.
-    if (!this.isCurrent) return outgoing;
     const { topic = "", item } = outgoing;
     for (const reader of task ? [task] : this.tasks().filter((it) => it.handles(topic))) {
       const { parse, revive } = reader.options;
@@ -186,15 +176,6 @@ export class App {
         this.#unfit.add(reader);
       }
     }
-    return outgoing;
-  }
-
-  /** @internal */
-  hooked(outgoing: Outgoing, idempotencyKey?: string): Outgoing {
-    const { queue, topic, item } = outgoing;
-    // A repeat must have the same fields, but trace headers differ.
-    const headers = idempotencyKey ? { ...item.headers } : item.headers;
-    for (const hook of this.hooks) hook.onSend?.({ task: headers.task, queue, topic, headers });
     return outgoing;
   }
 }

@@ -5,6 +5,7 @@ import type { App } from "./app.js";
 import { sha256 } from "./client/names.js";
 import { checkOptions } from "./client/settings.js";
 import { type JobOptions, MAX_BYTES, newEvent, type Outgoing, TOO_LARGE } from "./tasks/items.js";
+import { prepared } from "./tasks/sending.js";
 import type { Task } from "./tasks/task.js";
 import { LONGEST_DELAY, millis } from "./time.js";
 
@@ -74,7 +75,7 @@ export class Outbox {
     args: A,
     { idempotencyKey, ...options }: Omit<OutboxSendOptions<A>, "queue"> = {},
   ): Promise<void> {
-    await this.#write(transaction, [this.#app.checked(newEvent(topic, args, options, this.#app.isCurrent))], idempotencyKey);
+    await this.#write(transaction, [this.#app.checked(newEvent(topic, args, options))], idempotencyKey);
   }
 
   async #write(transaction: Transaction, jobs: Outgoing[], once?: string): Promise<void> {
@@ -82,7 +83,7 @@ export class Outbox {
     // All objects would give the same key.
     if (once && typeof once === "object") throw new TypeError("idempotencyKey must be a string");
     const rows = jobs.map((job, at) => {
-      const { queue, topic, item } = this.#app.hooked(job, once);
+      const { queue, topic, item } = prepared(this.#app, job, once);
       const type = wrongType(item);
       const why = type ?? mistake(job);
       if (why) throw new (type ? TypeError : RangeError)(`cannot send '${topic ?? item.headers.task}': ${why}`);

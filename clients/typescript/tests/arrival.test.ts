@@ -105,7 +105,7 @@ for (const [what, [parse, given, stored]] of Object.entries(STRIPS)) {
   });
 }
 
-test("a parent of release 0.5.0 goes on, although its children's fields are now stripped", async () => {
+test("a parent goes on from a stored spawn that has no hashes of its fields", async () => {
   const { app, queue } = newApp(options);
   const child = app.task("child", () => {}, { parse: (args) => ({ id: (args as typeof user).id }) });
   const parent = app.task(

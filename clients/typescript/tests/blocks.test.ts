@@ -255,22 +255,6 @@ describe("a worker", { concurrency: true }, () => {
     assert.equal(readFileSync(join(cwd, "runs"), "utf8"), "x");
   });
 
-  test("begins its shutdown timeout at a signal during a block, which costs only a suspect an attempt", async () => {
-    const deaf = "() => { process.kill(process.pid); block(); }";
-    const { jobs, run } = await prepare({ deaf }, { shutdownTimeout: "1s" });
-    for (const expected of [/^READY 0$/, /^(READY|DELAYED) 1$/]) {
-      assert.deepEqual(await run(), [1, null]);
-      assert.match((await jobs()).deaf ?? "", expected);
-    }
-  });
-
-  test("stops at a second signal during a block", async () => {
-    const deaf = "() => { for (;;) { process.kill(process.pid); block(2000); } }";
-    const { jobs, run } = await prepare({ deaf }, {});
-    assert.deepEqual(await run(), [1, null]);
-    assert.deepEqual(await jobs(), { deaf: "READY 0" });
-  });
-
   test("finds a suspect that blocks although it could not run alone", async () => {
     const { app, jobs, suspects, run } = await prepare({ long: "hold", culprit: "() => block()" }, { maxBlock: "2s" });
     const { queue } = app.task("any");
@@ -286,11 +270,26 @@ describe("a worker", { concurrency: true }, () => {
     assert.deepEqual(await suspects(), []);
   });
 
-  test("keeps its shutdown timeout although a job begins to block", async () => {
+  test("keeps its shutdown timeout although a job begins to block, which costs only a suspect an attempt", async () => {
     const late = "async () => { await new Promise((go) => process.on('SIGTERM', go) && process.kill(process.pid)); block(); }";
     const { jobs, run } = await prepare({ late }, { shutdownTimeout: "1s" });
-    assert.deepEqual(await run(), [1, null]);
-    assert.deepEqual(await jobs(), { late: "READY 0" });
+    for (const expected of [/^READY 0$/, /^(READY|DELAYED) 1$/]) {
+      assert.deepEqual(await run(), [1, null]);
+      assert.match((await jobs()).late ?? "", expected);
+    }
+  });
+
+  test("loads a preload of NODE_OPTIONS once", async () => {
+    const { cwd, jobs } = await prepare({ job: "() => {}" }, { untilEmpty: true });
+    // A second copy would find the socket taken.
+    const preload = `require("node:fs").appendFileSync("loads", "x"); require("node:net").createServer().listen("metrics").unref();`;
+    writeFileSync(join(cwd, "preload.cjs"), preload);
+    const env = { ...process.env, NODE_OPTIONS: "--require ./preload.cjs" };
+    assert.deepEqual(await once(owned(spawn(process.execPath, ["worker.mjs"], { cwd, env, stdio: "ignore" })), "exit"), [
+      0,
+      null,
+    ]);
+    assert.deepEqual([readFileSync(join(cwd, "loads"), "utf8"), await jobs()], ["x", {}]);
   });
 
   test("exits after a signal although a job has left a subprocess, but only after the program's own cleanup", async () => {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import dns from "node:dns";
 import { once } from "node:events";
-import { appendFileSync, copyFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
+import { appendFileSync, copyFileSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import http2 from "node:http2";
 import { type AddressInfo, connect, createServer, type Server } from "node:net";
 import { join } from "node:path";
@@ -92,10 +92,43 @@ test("without a connection, the request was not executed", async () => {
   await assert.rejects(client.call("Push", push), { reason: "CLOSED" });
 });
 
-test("an old replica is named, or passed", async () => {
-  const old = await mock(() => [200, "", "application/grpc"]);
-  await assert.rejects(new Client({ endpoints: old }).call("Push", push), { message: /0\.5\.0/, outcome: "not_executed" });
-  await new Client({ ...cluster.options, endpoints: [old, ...cluster.endpoints] }).call("Push", push);
+const TOO_OLD = { code: "UNIMPLEMENTED", reason: "REPLICA_TOO_OLD", outcome: "not_executed", message: /upgrade to 0\.7\.0/ };
+
+test("a client checks the release once, before its other calls", async () => {
+  const calls: unknown[] = [];
+  const endpoints = await mock((method, request) => {
+    if (method !== "Status") calls.push(Object(request).release ?? method);
+    return [200, {}];
+  });
+  const client = new Client({ endpoints, timeout: "60s" });
+  for (const _ of [1, 2]) await Promise.all([client.call("Push", push), client.call("Push", push)]);
+  const { version } = JSON.parse(readFileSync(new URL("../package.json", import.meta.url), "utf8"));
+  assert.deepEqual(calls, [version, "Push", "Push", "Push", "Push"]);
+});
+
+for (const [what, refusal] of Object.entries<[number, unknown, string?]>({
+  "lacks the check": [404, { code: "unimplemented", reason: "METHOD_UNKNOWN" }],
+  "holds its upgrade": [400, { code: "failed_precondition", reason: "UPGRADE_UNDER_WAY" }],
+  "waits for others": [503, { code: "unavailable", reason: "UPGRADE_UNDER_WAY" }],
+  "speaks only gRPC": [200, "", "application/grpc"],
+})) {
+  test(`a replica that ${what} gets no other call until its upgrade has finished`, async () => {
+    let [isUpgraded, pushes] = [false, 0];
+    const endpoints = await mock((method) => {
+      pushes += Number(method === "Push");
+      return isUpgraded || method !== "CheckRelease" ? [200, {}] : refusal;
+    });
+    const client = new Client({ endpoints, timeout: "3s" });
+    await Promise.all([1, 2].map(() => assert.rejects(client.call("Push", push), TOO_OLD)));
+    assert.equal(pushes, 0);
+    isUpgraded = true;
+    await client.call("Push", push);
+  });
+}
+
+test("a call whose check gets no response was not executed", async () => {
+  const client = new Client({ endpoints: await mock(() => undefined), timeout: 500 });
+  await assert.rejects(client.call("Push", push), { outcome: "not_executed" });
 });
 
 for (const code of ["UNAUTHENTICATED", "PERMISSION_DENIED"]) {

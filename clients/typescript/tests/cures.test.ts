@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
-import { App, type Job, Outbox } from "ftqueue";
+import { App, type Job, Outbox, Signal } from "ftqueue";
 import { bothWays, newApp, startCluster } from "./support.ts";
 
 const { options } = await startCluster(1);
@@ -11,7 +11,7 @@ const onBoth = bothWays(options);
 const large = { text: "x".repeat(1 << 20) };
 
 onBoth("a sender's mistakes have their cures", async (app) => {
-  const task = app.task<object>("task", { topics: ["order.*"], key: "7" });
+  const task = app.task<object>("task", { topics: ["order.*"] });
   for (const args of [large, { ...large, more: large, most: large }]) {
     await assert.rejects(task.send(args), { code: "INVALID_ARGUMENT", message: /into object storage, and send its name/ });
   }
@@ -19,8 +19,8 @@ onBoth("a sender's mistakes have their cures", async (app) => {
   await assert.rejects(new Outbox(app).send(assert.fail, task, large), /object storage/);
   const batch = app.task<{ results: unknown[] }>("batch", { batch: true }).after(task, [large]);
   await assert.rejects(batch.send({}), /for more, call job.spawn/);
-  await task.send({});
-  await assert.rejects(task.result(await task.send({})), /skipped because of its key, so ask by \{ key \}/);
+  await task.send({}, { key: "7" });
+  await assert.rejects(task.result(await task.send({}, { key: "7" })), /skipped because of its key, so ask by \{ key \}/);
   assert.throws(() => app.task("other", { topics: ["order.paid"] }), /give each task its own queue/);
 });
 
@@ -32,25 +32,77 @@ test("two schedules with one key and other arguments get a warning", () => {
   assert.match(`${log[0]}`, /'s0' and 's2' share the key 'sync'/);
 });
 
-test("a key or group that looks like a template gets one warning", async () => {
-  const { app, log } = newApp({ ...options, name: "shop" });
-  const task = app.task<{ id: number }>("bill", { key: "bill-{id}" });
-  await task.send({ id: 1 }, { key: "{other}", group: '{"id": 1}' });
-  await task.send({ id: 1 }, { key: ({ id }) => `{id}-${id}` });
-  assert.deepEqual(log, []);
-  for (const id of [1, 2]) await task.send({ id }, { group: "$".concat("{args.id}") });
-  assert.equal(log.length, 2);
-  assert.match(log.join(), /share the key 'bill-\{id\}'.*share the group/);
+test("an unknown option is refused, also in plain JavaScript", async () => {
+  const app = new App();
+  const task = app.task("task");
+  for (const [name, give] of Object.entries({
+    defaults: (options: object) => new App(options),
+    privateResults: (options: object) => app.queue("default", options),
+    onFail: (options: object) => task.handle(() => {}, options),
+    child: (options: object) => task.cancel(1n, options),
+    restart: (options: object) => task.retry(1n, options),
+    schema: (options: object) => new Signal("go", options),
+  })) {
+    await assert.rejects(async () => give({ [name]: true }), { name: "TypeError", message: new RegExp(`no option '${name}'`) });
+  }
 });
 
-test("the group of a task with topics gets a warning", () => {
-  const { app, log } = newApp({ name: "shop" });
-  app.task("audit", () => {}, { topics: ["order.*"] });
-  app.task("preview", () => {}, { topics: ["page.saved"], group: "pages" });
-  app.task("index", () => {}, { topics: ["page.made"], key: "page" });
-  const warning = (name: string) =>
-    `the key, group and replace of the task '${name}' do not hold for events: give them to publish`;
-  assert.deepEqual(log, ["preview", "index"].map(warning));
+onBoth("a key or group that is written as a template is refused", async (app) => {
+  const task = app.task<{ id: number }>("bill", { key: "bill-{id}" });
+  const batch = app.task<{ results: unknown[] }>("batch", { batch: true });
+  const cure = /would share the key 'bill-\{id\}'.*give a function of the arguments/;
+  await assert.rejects(task.send({ id: 1 }), cure);
+  await assert.rejects(app.publish("paid", { id: 1 }, { key: "bill-{id}" }), cure);
+  await assert.rejects(new Outbox(app).send(assert.fail, task, { id: 1 }), cure);
+  assert.throws(() => batch.after(task, [{ id: 1 }]), cure);
+  await assert.rejects(task.send({ id: 1 }, { key: "1", group: "$".concat("{args.id}") }), /would share the group/);
+  assert(await task.send({ id: 1 }, { key: "{other}", group: '{"id": 1}' }));
+  assert(await task.send({ id: 1 }, { key: ({ id }) => `{id}-${id}` }));
+});
+
+onBoth("a delay beyond the queue's maxAge is refused", async (app) => {
+  const { queue } = app.task("none");
+  const task = app.task("task", { topics: [queue] });
+  app.queue(queue, { maxAge: "1d" });
+  const cure = /remove the job before it is due: shorten its delay, or raise the queue's maxAge/;
+  await assert.rejects(task.send({}, { delay: "1d" }), cure);
+  await assert.rejects(task.send({}, { dueTime: new Date(Date.now() + 2 * 86_400_000) }), cure);
+  await assert.rejects(app.publish(queue, {}, { delay: "2d" }), cure);
+  assert((await task.send({}, { delay: "23h" })) && (await task.send({}, { delay: "2d", queue: `${queue}.other` })));
+});
+
+onBoth("a job whose send is refused waits for other code, unless it must not run again", async (app, run) => {
+  let key = "{n}";
+  const next = app.task<{ n: number }>("next", () => {});
+  const sends: ((job: Job) => unknown)[] = [
+    (job) => job.followUp(next, { n: 1 }, { key }),
+    (job) => job.spawn("one", next, [{ n: 2 }], { key }),
+    () => next.send({ n: 3 }, { key }),
+  ];
+  const handler = ({ at }: { at: number }, job: Job) => sends[at]?.(job);
+  const [task, single] = [app.task("task", handler), app.task("single", handler, { maxAttempts: 1 })];
+  const [ids, id] = [await task.sendMany(sends.map((_, at) => ({ at }))), await single.send({ at: 0 })];
+  await run();
+  for (const id of ids) {
+    const { item } = await app.client.call("GetItem", { queue: task.queue, id: id ?? 0n });
+    assert.match(item.lastError, /^waits for a worker with other code: cannot send 'next'.*no template/);
+    assert.deepEqual([item.state, item.attempts], ["STATE_DELAYED", 0]);
+  }
+  assert.equal((await single.status(id)).state, "dead");
+  key = "";
+  await app.client.call("ChangeItems", { queue: task.queue, action: "ACTION_RETRY_NOW", ids: ids.map((id) => id ?? 0n) });
+  await run();
+  for (const id of ids) assert.equal((await task.status(id)).state, "gone");
+});
+
+test("a subscriber cannot have what does not hold for events", () => {
+  const { app } = newApp();
+  for (const [name, value] of Object.entries({ key: "page", group: "pages", replace: true })) {
+    const declare = () => app.task(name, () => {}, { topics: [name], [name]: value });
+    assert.throws(declare, new RegExp(`the ${name} of the task .* give it to publish`));
+  }
+  assert.throws(() => app.task("audit", () => {}, { topics: ["paid"], onFailure() {} }), /onFailure .* send a follow-up/);
+  assert.throws(() => app.task("index", { topics: ["made"] }).handle(() => {}, { onFailure() {} }), /send a follow-up/);
 });
 
 test("a generator is no handler, because its body would never run", () => {

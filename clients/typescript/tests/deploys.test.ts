@@ -9,8 +9,8 @@ import { type App, type api, CallError, isWait, type Job, Reject, Retry } from "
 import { Fake } from "ftqueue/testing";
 import { newApp, scratch } from "./support.ts";
 
-function faked(defaults?: "0.6") {
-  const made = newApp({ defaults });
+function faked() {
+  const made = newApp();
   const fake = new Fake(made.app);
   const run = () => {
     fake.advance("1m");
@@ -191,9 +191,9 @@ test("a step that a shutdown prevents never settles, and the job's signal aborts
   assert.doesNotMatch(log.join(), /failed|still runs/);
 });
 
-for (const [kind, defaults] of [["join", "0.6"], ["fold", "0.6"], ["join"], ["fold"]] as const) {
-  test(`a retry ${defaults ? "judges" : "without the defaults does not judge"} a ${kind} again, and runs no step twice`, async () => {
-    const { app, run } = faked(defaults);
+for (const kind of ["join", "fold"]) {
+  test(`a retry judges a ${kind} again, and runs no step twice`, async () => {
+    const { app, run } = faked();
     const ran: string[] = [];
     const child = app.task("child", () => (ran.length ? 1 : Promise.reject(new Reject("no"))));
     const parent = app.task("parent", async (_, job) => {
@@ -210,7 +210,7 @@ for (const [kind, defaults] of [["join", "0.6"], ["fold", "0.6"], ["join"], ["fo
     assert.equal((await parent.status(id)).done, 1);
     await parent.retry(id);
     await run();
-    assert.deepEqual([(await parent.status(id)).state, ran], [defaults ? "gone" : "dead", ["alert", "audit"]]);
+    assert.deepEqual([(await parent.status(id)).state, ran], ["gone", ["alert", "audit"]]);
   });
 }
 

@@ -7,22 +7,13 @@ import { Reject, Snooze } from "ftqueue";
 import { Fake } from "ftqueue/testing";
 import { newApp } from "./support.ts";
 
-function faked(defaults?: "0.6") {
-  const made = newApp({ defaults });
+function faked() {
+  const made = newApp();
   return { ...made, fake: new Fake(made.app) };
 }
 
-test("without the defaults, a rate holds no job back", async () => {
-  const { app, queue, fake } = faked();
-  let runs = 0;
-  app.queue(queue, { rate: { count: 1, period: "1h" } });
-  await app.task("task", () => runs++).sendMany([{}, {}, {}]);
-  await fake.run();
-  assert.equal(runs, 3);
-});
-
 test("a rate per group follows the fake's clock", async () => {
-  const { app, queue, fake } = faked("0.6");
+  const { app, queue, fake } = faked();
   const ran: string[] = [];
   app.queue(queue, { ratePerGroup: { count: 1, period: "1h" } });
   const sms = app.task("sms", ({ to }: { to: string }) => void ran.push(to), { group: ({ to }) => to });
@@ -100,6 +91,7 @@ test("a job that hangs fails, and the next one runs", async () => {
 
 for (const [cron, from, span, expected] of [
   ["@every 1h30m", "01-01T00:10", "3h", "01-01T01:30 01-01T03:00"],
+  ["@every 1d12h", "01-01T00:10", "3d", "01-02T12:00 01-04T00:00"],
   ["0 0 L * *", "01-15T00:00", "50d", "01-31T00:00 02-28T00:00"],
   ["0 9 13 * FRI#1", "01-01T00:00", "40d", "01-04T09:00 01-13T09:00 02-01T09:00"],
   ["TZ=Europe/Berlin 30 2 * * *", "03-30T00:00", "3d", "03-30T01:30 03-31T01:00 04-01T00:30"],
@@ -108,7 +100,7 @@ for (const [cron, from, span, expected] of [
 ] as const) {
   test(`the fake's clock fires ${cron} after ${from}`, async ({ mock }) => {
     mock.method(Date, "now", () => Date.parse(`2030-${from}Z`));
-    const { app } = newApp({ defaults: "0.6" });
+    const { app } = newApp();
     const [fake, times] = [new Fake(app), [] as unknown[]];
     app.task("task", (_, job) => times.push(job.item.dueTime?.toISOString().slice(5, 16))).schedule(cron, {});
     fake.advance(span);
@@ -117,22 +109,19 @@ for (const [cron, from, span, expected] of [
   });
 }
 
-test("a key skips the fake's firings, they have a bound, and without the switch there are none", async () => {
-  for (const defaults of ["0.6", undefined] as const) {
-    const { app } = newApp({ defaults });
-    const [fake, tasks] = [new Fake(app), [app.task("keyed", () => {}, { key: "7" }), app.task("plain", () => {})]];
-    for (const task of tasks) task.schedule("@every 1s", {});
-    await app.declare();
-    fake.advance("30d");
-    assert.deepEqual(
-      tasks.map((task) => fake.sent(task).length),
-      defaults ? [1, 100] : [0, 0],
-    );
-  }
+test("a key skips the fake's firings, and they have a bound", () => {
+  const { app, fake } = faked();
+  const tasks = [app.task("keyed", () => {}, { key: "7" }), app.task("plain", () => {})];
+  for (const task of tasks) task.schedule("@every 1s", {});
+  fake.advance("30d");
+  assert.deepEqual(
+    tasks.map((task) => fake.sent(task).length),
+    [1, 100],
+  );
 });
 
 test("a kept key skips no firing of the fake once its job has ended", async () => {
-  const { app } = newApp({ defaults: "0.6" });
+  const { app } = newApp();
   const [fake, times] = [new Fake(app), [] as unknown[]];
   const task = app.task("keyed", (_, job) => times.push(job.item.dueTime), { key: "7" });
   task.schedule("@every 1m", {});
@@ -145,7 +134,7 @@ test("a kept key skips no firing of the fake once its job has ended", async () =
 });
 
 test("a burst is saved up, and the rate's count still holds", async () => {
-  const { app, queue, fake } = faked("0.6");
+  const { app, queue, fake } = faked();
   let runs = 0;
   app.queue(queue, { rate: { count: 6, period: "1m", burst: 3 } });
   await app.task("task", () => runs++).sendMany(Array.from({ length: 20 }, () => ({})));
@@ -168,7 +157,7 @@ for (const state of ["waiting", "running", "dead"]) {
       if (state === "running") await index.send({});
       throw new Snooze("1h");
     });
-    const parent = app.task("parent", (_, job) => job.spawn("all", index, [{ isChild: true }]));
+    const parent = app.task("parent", (_, job) => job.spawn("all", index, [{ isChild: true }]).then(() => job.waitFor("end")));
     const id = await parent.send({});
     await fake.run({ throwErrors: false });
     assert(await index.send({}));

@@ -11,7 +11,7 @@ class Order {
 }
 
 function shop() {
-  const { app, log } = newApp({ ...cluster.options, defaults: "0.6" });
+  const { app, log } = newApp(cluster.options);
   const parse = (args: unknown) => {
     // It arrives as a plain object.
     assert.ok((args as { order: Order }).order instanceof Order, "not an Order");

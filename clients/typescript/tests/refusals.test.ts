@@ -1,9 +1,15 @@
 import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
+import http2 from "node:http2";
+import type { AddressInfo } from "node:net";
+import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { CallError } from "ftqueue";
+import { App, CallError, type Job } from "ftqueue";
 import { Fake } from "ftqueue/testing";
-import { newApp } from "./support.ts";
+import { newApp, startCluster, until } from "./support.ts";
 
 for (const [name, code, reason, follow, state] of [
   ["waits for its follow-up's queue", "RESOURCE_EXHAUSTED", "QUEUE_AT_LIMIT", "followUp", "gone"],
@@ -52,6 +58,84 @@ for (const [code, right] of [
     assert.deepEqual([refused.size, (await parent.status(id)).state], [0, "gone"]);
   });
 }
+
+test("a parent waits until it may read its children's results, unless it needs none", async () => {
+  const { options, file } = await startCluster(1, { secure: true });
+  const [token, callers] = [`ftq_${"a".repeat(43)}`, readFileSync(file("callers.toml"), "utf8")];
+  const hash = createHash("sha256").update(token).digest("hex");
+  const grant = (more: string) =>
+    writeFileSync(
+      file("callers.toml"),
+      `${callers}\n[callers.web]\ntokens = ["sha256:${hash}"]\nwork = ["web"]\npush = ["secret"]\n${more}`,
+    );
+  grant("");
+  const admin = newApp({ ...options, queue: "secret" }).app;
+  admin.task("child", () => 7);
+  const { app } = newApp({ ...options, queue: "web", tokenFile: "", token });
+  const child = app.task<object, number>("child", { queue: "secret" });
+  const got: unknown[] = [];
+  const handlers: Record<string, (job: Job) => Promise<unknown>> = {
+    join: (job) => job.spawn("one", child, [{}]).then(() => job.join(child)),
+    fold: (job) => job.fold("sum", child, [{}], 1, (sum, n) => sum + n),
+    returns: (job) => job.spawn("one", child, [{}]),
+  };
+  for (const [name, handler] of Object.entries(handlers)) {
+    app.task(name, async (_, job) => got.push(await handler(job)), { maxAttempts: 1 });
+    await admin.task(name, { queue: "web" }).send({});
+  }
+  const parents = async () => (await admin.client.call("ListItems", { queue: "web" })).items;
+  const run = () => app.run({ untilEmpty: true, declare: false });
+  await until("the caller is known", () => app.client.call("GetQueue", { queue: "web" }).catch(() => false));
+  await run();
+  await admin.run({ untilEmpty: true });
+  got.length = 0;
+  await run();
+  assert.deepEqual(got.splice(0), [undefined]);
+  const waiting = await parents();
+  assert.deepEqual(
+    waiting.map(({ task, attempts }) => [task, attempts]),
+    [
+      ["join", 0],
+      ["fold", 0],
+    ],
+  );
+  for (const { lastError } of waiting) assert.match(lastError, /^waits for a worker with other code: .*secret/);
+  grant('read = ["secret"]');
+  await until("both go on", () => run().then(async () => !(await parents()).length));
+  assert.deepEqual(got.sort(), [[7], 8]);
+});
+
+test("a worker takes no job of a cluster that is too old, and goes on after its upgrade", async () => {
+  const { endpoints } = await startCluster(1);
+  let [isUpgraded, calls] = [false, 0];
+  const headers = { "content-type": "application/json" };
+  const proxy = http2.createServer(async (request, response) => {
+    // A worker that ends cancels its calls.
+    const body = await text(request).catch(() => "");
+    if (!body) return;
+    if (!isUpgraded) {
+      calls += Number(!request.url.endsWith("CheckRelease"));
+      return void response.writeHead(404, headers).end('{"code": "unimplemented", "reason": "METHOD_UNKNOWN"}');
+    }
+    const real: { status: number; text(): Promise<string> } = Object(
+      await fetch(`http://${endpoints[0]}${request.url}`, { method: "POST", headers, body }),
+    );
+    response.writeHead(real.status, headers).end(await real.text());
+  });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  const workers = ["", "named"].map(async (name) => {
+    const { app, log, queue } = newApp({ name, endpoints: `127.0.0.1:${(proxy.address() as AddressInfo).port}` });
+    const id = await new App({ endpoints, queue }).task("task").send({});
+    const task = app.task("task", () => {});
+    const running = app.run({ untilEmpty: true });
+    await until("it says so", () => /finished its upgrade to 0\.7\.0.*trying again/.test(log.join()));
+    return () => running.then(async () => (await task.status(id)).state);
+  });
+  const finish = await Promise.all(workers);
+  assert.equal(calls, 0);
+  isUpgraded = true;
+  assert.deepEqual(await Promise.all(finish.map((it) => it())), ["gone", "gone"]);
+});
 
 test("a time limit stands still while a step is saved", async () => {
   const { app } = newApp();

@@ -1,8 +1,8 @@
-// The package keeps each name and signature that was released, and works beside the released code.
+// The package keeps each name and signature of the last release, but for its upgrade steps, and works beside the released code.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath, pathToFileURL } from "node:url";
@@ -10,8 +10,12 @@ import { App, type Job } from "ftqueue";
 import { promises } from "./names.ts";
 import { scratch, startCluster } from "./support.ts";
 
-// Release 0.5.0.
-const COMMIT = "08f6389";
+// Release 0.6.0.
+const COMMIT = "7c10ea0";
+/** The options that the changelog's upgrade steps remove. */
+const REMOVED = ["AppOptions.defaults", "Policy.privateResults", "PolicyInput.privateResults", "QueueSettings.privateResults"];
+/** One that a program makes by hand, as for `new JobFailed`, needs the fields that each replica sends. */
+const COMPLETED = ["Item", "Saved"];
 const source = fileURLToPath(new URL("..", import.meta.url));
 
 const broken = (before: Set<string>, after: Set<string>) => [...before].filter((fact) => !after.has(fact)).sort();
@@ -25,63 +29,81 @@ function ofPackage(folder: string): Set<string> {
 const old = scratch();
 execFileSync("git", ["archive", `--output=${old}/all.tar`, `${COMMIT}:clients/typescript`], { cwd: join(source, "../..") });
 execFileSync("tar", ["-xf", "all.tar"], { cwd: old });
-execFileSync("tsc", ["--noCheck"], { cwd: old });
+execFileSync(process.execPath, ["build.mjs", "dist"], { cwd: old });
 
-test("a live application turns the switch on, beside the released code", async () => {
-  const { options } = await startCluster(1);
-  const Released: typeof App = (await import(pathToFileURL(join(old, "dist/index.js")).href)).App;
-  const ran: string[] = [];
-  const shop = (app: App) => {
-    const kept = { keepResult: "1h", key: ({ n }: { n: number }) => `${n}` } as const;
-    const task = (name: string, queue?: string) =>
-      app.task(name, ({ n }: { n: number }) => ran.push(`${name} ${n}`) && name, { ...kept, queue });
-    const [mail, bill, part] = [task("mail"), task("bill"), task("part", "parts")];
-    const parent = async (_: { n: number }, job: Job) => {
-      await job.spawn("parts", part, [{ n: 1 }, { n: 2 }, { n: 3 }], { window: 2 });
-      return job.join(part);
+for (const defaults of [undefined, "0.6"]) {
+  test(`a rolling deploy from the released code ${defaults ? "with" : "without"} defaults`, async () => {
+    const { options } = await startCluster(1);
+    const Released = (await import(pathToFileURL(join(old, "dist/index.js")).href)).App;
+    const ran: string[] = [];
+    const shop = (app: App) => {
+      const kept = { keepResult: "1h", key: ({ n }: { n: number }) => `${n}` } as const;
+      const task = (name: string, queue?: string) =>
+        app.task(name, ({ n }: { n: number }) => ran.push(`${name} ${n}`) && name, { ...kept, queue });
+      const [mail, bill, part] = [task("mail"), task("bill"), task("part", "parts")];
+      const parent = async ({ n }: { n: number }, job: Job) => {
+        await job.step("first", () => ran.push(`step ${n}`));
+        await job.spawn("parts", part, [{ n: n + 1 }, { n: n + 2 }, { n: n + 3 }], { window: 2 });
+        const results = await job.join(part);
+        await job.spawn("unjoined", part, [{ n: n + 4 }]);
+        return results;
+      };
+      app.queue("default", { keepKeys: "1h" });
+      const run = (...queues: string[]) => app.run({ queues, untilEmpty: true });
+      return { mail, bill, flow: app.task("flow", parent, kept), run };
     };
-    app.queue("default", { keepKeys: "1h" });
-    const run = (...queues: string[]) => app.run({ queues, untilEmpty: true });
-    return { mail, bill, flow: app.task("flow", parent, kept), run };
-  };
-  const logger = { info() {}, warn: assert.fail, error: assert.fail };
-  const before = shop(new Released({ ...options, logger }));
-  const after = shop(new App({ ...options, logger, defaults: "0.6", name: "shop" }));
-  const now = { timeout: 0 };
+    const given = { ...options, name: "shop", logger: { info() {}, warn: assert.fail, error: assert.fail } };
+    const [before, after] = [shop(new Released({ ...given, defaults })), shop(new App(given))];
+    const now = { timeout: 0 };
 
-  // From before: a kept key with its result, a flow that waits, and a job that waits.
-  await before.mail.send({ n: 1 });
-  await before.flow.send({ n: 2 });
-  await before.run("default");
-  await before.mail.send({ n: 3 });
-  assert.deepEqual(
-    [await after.mail.send({ n: 1 }), await after.flow.send({ n: 2 }), await after.mail.send({ n: 3 })],
-    [null, null, null],
-  );
-  assert.equal(await after.mail.result({ key: "1" }, now), "mail");
-  assert.equal((await after.flow.status({ key: "2" })).state, "waiting");
+    // Each sees the keys and results of the other, and no other task's key skips a job.
+    assert((await before.mail.send({ n: 1 })) && (await after.mail.send({ n: 2 })));
+    assert.deepEqual([await after.mail.send({ n: 1 }), await before.mail.send({ n: 2 })], [null, null]);
+    await before.run("default");
+    assert((await after.bill.send({ n: 1 })) && (await before.bill.send({ n: 3 })));
+    await after.run("default");
+    const results = [
+      after.mail.result({ key: "1" }, now),
+      after.bill.result({ key: "1" }, now),
+      before.bill.result({ key: "3" }, now),
+    ];
+    assert.deepEqual(await Promise.all(results), ["mail", "bill", "bill"]);
+    assert.deepEqual(ran.splice(0).sort(), ["bill 1", "bill 3", "mail 1", "mail 2"]);
 
-  // New keys hold for the old code, but not for another task.
-  assert((await after.mail.send({ n: 4 })) && (await after.bill.send({ n: 4 })));
-  assert.equal(await before.mail.send({ n: 4 }), null);
-  await after.run("default", "parts");
-  assert.equal(await before.bill.send({ n: 4 }), null);
-  assert.deepEqual([await after.mail.result({ key: "4" }, now), await after.bill.result({ key: "4" }, now)], ["mail", "bill"]);
-  for (const { flow } of [before, after]) assert.deepEqual(await flow.result({ key: "2" }, now), ["part", "part", "part"]);
-  assert.equal(await before.mail.result({ key: "3" }, now), "mail");
+    // They take turns at each run of a flow.
+    for (const [n, first, second] of [
+      [10, before, after],
+      [20, after, before],
+    ] as const) {
+      const id = await first.flow.send({ n });
+      for (const worker of [first, second, first, second]) {
+        await worker.run("default");
+        await worker.run("parts");
+      }
+      for (const { flow } of [before, after]) assert.deepEqual(await flow.result(id, now), ["part", "part", "part"]);
+      assert.deepEqual(ran.splice(0).sort(), [...[1, 2, 3, 4].map((it) => `part ${n + it}`), `step ${n}`]);
+    }
+  });
+}
 
-  // An old worker's link to a result has no scope. It must not lead to the result of another task.
-  await after.mail.send({ n: 5 });
-  await before.run("default");
-  assert.equal(await after.mail.result({ key: "5" }, now), "mail");
-  await assert.rejects(after.bill.result({ key: "5" }, now), { name: "NoResult" });
-  assert.equal(ran.sort().join(), "bill 4,mail 1,mail 3,mail 4,mail 5,part 1,part 2,part 3");
-});
-
-test("the released API is kept", () => {
+test("the released API is kept, but for the upgrade steps", () => {
   const released = ofPackage(old);
   assert(released.has("WorkOptions.concurrency: number"));
-  assert.deepEqual(broken(released, ofPackage(source)), []);
+  const paths = broken(released, ofPackage(source)).map((fact) => /^\w+ needs only|^[\w.]+/.exec(fact)?.[0]);
+  assert.deepEqual(new Set(paths), new Set([...REMOVED, ...COMPLETED.map((name) => `${name} needs only`)]));
+});
+
+test("the examples of the released README compile after the upgrade steps", () => {
+  const cwd = scratch();
+  mkdirSync(join(cwd, "node_modules"));
+  symlinkSync(source, join(cwd, "node_modules/ftqueue"));
+  symlinkSync(join(source, "node_modules/@types"), join(cwd, "node_modules/@types"));
+  writeFileSync(join(cwd, "package.json"), '{ "type": "module" }');
+  const examples = [...readFileSync(join(old, "README.md"), "utf8").matchAll(/```ts\n\/\/ (\S+)\n(.*?)```/gs)];
+  for (const [, name = "", code = ""] of examples) writeFileSync(join(cwd, name), code.replaceAll(', defaults: "0.6"', ""));
+  const flags = "--strict --noEmit --skipLibCheck --module nodenext --lib es2022 --allowImportingTsExtensions";
+  assert(examples.length > 10);
+  execFileSync("tsc", [...flags.split(" "), ...examples.map(([, name]) => `${name}`)], { cwd, stdio: "inherit" });
 });
 
 test("the comparison finds breaks, and passes additions", () => {

@@ -16,11 +16,11 @@ mock.method(globalThis, "setTimeout", (action: () => void, ms: number) => real(a
 function shop(options: AppOptions = cluster.options) {
   const { app: operator, queue: name } = newApp(options);
   const release = (version: string, settings: QueueSettings = {}, { queue = name, ...more }: AppOptions = {}) => {
-    const { app, log } = newApp({ ...options, defaults: "0.6", name, queue, ...more });
+    const { app, log } = newApp({ ...options, name, queue, ...more });
     if (!options.endpoints) app.client = { call: (...all) => operator.client.call(...all), close() {} };
     app.queue(queue, settings);
-    const task = app.task(version, () => {}, { topics: [`${name}.${version}`], key: "nightly" });
-    task.schedule("@yearly", {});
+    const task = app.task(version, () => {}, { topics: [`${name}.${version}`] });
+    task.schedule("@yearly", {}, { key: "nightly" });
     const start = async () => {
       const stop = new AbortController();
       const running = app.run({ signal: stop.signal });
@@ -100,18 +100,12 @@ test("drift shows a subscription that another app shares, and one that a moved s
   assert.deepEqual(await drift(moved, "ftqueue unsubscribe"), []);
 });
 
-test("a subscriber's failure handler warns that events do not fire it", () => {
-  const { app, log } = newApp(cluster.options);
-  app.task("audit", () => {}, { topics: ["paid"], onFailure() {} });
-  assert.match(log.join(), /does not run for events/);
-});
-
 test("settings return to their values from beneath an override, and the notes are those of Python", async () => {
   const { operator, name: queue, release, notes } = shop();
   const policy = { rate: { count: 9, period: 60_000, burst: 3 }, maxLeased: 4 };
   const before = (await operator.client.call("SetQueue", { queue, leaseDuration: "30s", policy })).queue;
   await operator.client.call("SetQueue", { queue, asOverride: true, policy: { maxLeased: 1 } });
-  const others = { ratePerGroup: policy.rate, keepDead: "1h", privateResults: true } as const;
+  const others = { ratePerGroup: policy.rate, keepDead: "1h", exemptWakes: true } as const;
   const old = release("old", { lease: "5s", maxAttempts: 3, maxPerHour: 5, maxLeased: 2, ...others });
   await old.once();
   const texts = new Map((await notes()).map(({ key, text }) => [key, JSON.parse(`${text}`)]));
@@ -191,7 +185,10 @@ test("a renamed schedule gets its key once the old one is deleted, and works wit
   const { operator, name: queue, release } = shop({});
   new Fake(operator);
   const schedules = async () => (await operator.client.call("ListSchedules", { queue })).schedules;
-  await release("old", {}, { defaults: undefined }).once();
+  await release("old").once();
+  // The two share their keys.
+  const [old] = await schedules();
+  await operator.client.call("SetSchedule", { schedule: { ...old, item: { ...old?.item, keyScope: "new" } } });
   await release("new").once();
   assert.deepEqual(
     (await schedules()).map(({ name, item }) => [name, item?.key]),
@@ -235,7 +232,7 @@ for (const hasRun of [false, true]) {
     const jobs = async () => (await client.call("ListItems", { queue })).items;
     await release("old").once();
     await client.call("SetQueue", { queue, policy: { keepKeys: "1h" } });
-    await release("old").task.send({});
+    await release("old").task.send({}, { key: "nightly" });
     await release("old").once();
     await release("new").once();
     const [schedule] = (await client.call("ListSchedules", { queue })).schedules;

@@ -17,7 +17,7 @@ function shop(settings: QueueSettings = { keepKeys: "30d" }) {
   ahead = 0;
   const { app: operator, queue } = newApp(cluster.options);
   const release = (tasks: string[], more: AppOptions = {}) => {
-    const { app, log } = newApp({ ...cluster.options, defaults: "0.6", queue, ...more });
+    const { app, log } = newApp({ ...cluster.options, queue, ...more });
     app.queue(queue, settings);
     for (const name of tasks) app.task(name, () => {}, { maxAttempts: 25, onFailure: () => {} });
     /** Runs a worker. Returns the names that the log tells to keep. */
@@ -57,7 +57,7 @@ test("the rollback of a rename warns while keys are kept", async () => {
 test("a task that leaves its kept keys gets a warning", async () => {
   const { client, queue: name } = shop();
   const billing = (suffix: string) => {
-    const made = newApp({ ...cluster.options, defaults: "0.6", name, queue: `${name}.${suffix}` });
+    const made = newApp({ ...cluster.options, name, queue: `${name}.${suffix}` });
     made.app.queue(`${name}.${suffix}`, { keepKeys: suffix === "plain" ? 0 : "30d" });
     made.app.task("bill", () => {});
     return made;
@@ -131,7 +131,7 @@ test("the rules of a removed task go after a day, unless it has jobs", async () 
   const deploy = async (expected: string[], ...tasks: string[]) => {
     await start(...tasks);
     const { onFailure, taskAttempts } = (await client.call("GetQueue", { queue })).queue;
-    assert.deepEqual([onFailure?.toSorted(), Object.keys(taskAttempts ?? {}).sort()], [expected, expected]);
+    assert.deepEqual([onFailure.toSorted(), Object.keys(taskAttempts).sort()], [expected, expected]);
   };
   await deploy(["bill", "mail", "sms"], "bill", "mail", "sms");
   const { ids } = await client.call("Push", { queue, items: [{ headers: { task: "sms" }, delay: DAY }] });

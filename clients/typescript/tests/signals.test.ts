@@ -5,9 +5,9 @@ import { once } from "node:events";
 import { test } from "node:test";
 import { type App, type Failure, type Job, Reject, Signal, type Task, WaitTimeout } from "ftqueue";
 import { Fake } from "ftqueue/testing";
-import { bothWays, newApp, olderReplica, startCluster, until } from "./support.ts";
+import { bothWays, newApp, startCluster, until } from "./support.ts";
 
-const { options, endpoints } = await startCluster(1);
+const { options } = await startCluster(1);
 const onBoth = bothWays(options);
 const KEPT = { keepResult: "1h" } as const;
 
@@ -205,7 +205,7 @@ onBoth("a worker declares its handlers in each queue, and only declare removes t
   app.task("plain", () => {}, { queue: `${task.queue}-b` });
   await app.client.call("SetQueue", { queue: task.queue, onFailure: { plain: true, foreign: true } });
   await run();
-  const listed = async (queue: string) => (await app.client.call("GetQueue", { queue })).queue.onFailure?.sort();
+  const listed = async (queue: string) => (await app.client.call("GetQueue", { queue })).queue.onFailure.sort();
   assert.deepEqual([await listed(task.queue), await listed(`${task.queue}-b`)], [["foreign", "plain", "task"], ["task"]]);
   await app.client.call("SetQueue", { queue: `${task.queue}-b`, onFailure: { plain: true } });
   await app.declare();
@@ -220,7 +220,7 @@ test("a worker turns on a handler that an older deploy has turned off", async (t
   await app.client.call("SetQueue", { queue });
   const stop = new AbortController();
   const running = app.run({ signal: stop.signal });
-  const isOn = async () => (await app.client.call("GetQueue", { queue })).queue.onFailure?.length;
+  const isOn = async () => (await app.client.call("GetQueue", { queue })).queue.onFailure.length;
   await until("it is declared", isOn);
   await app.client.call("SetQueue", { queue, onFailure: { task: false } });
   await until("it is declared again", isOn).finally(() => stop.abort());
@@ -265,25 +265,6 @@ onBoth("a cancelled flow shows no progress, fires one handler, and can start aga
   await run();
   const { children } = await parent.status({ key: "flow" });
   assert.deepEqual([steps, children.live, children.dead + children.removed], [2, 2, 0]);
-});
-
-test("a replica of release 0.5.0 runs steps, cancels and retries, and ignores nothing silently", async () => {
-  const { app, queue, log } = newApp({ ...options, endpoints: await olderReplica(endpoints) });
-  const child = app.task("child", { queue: "nobody" });
-  const flow = async (_: object, job: Job) => {
-    await job.step("step", () => {});
-    await job.spawn("one", child, [{}]);
-    await job.sleep("1h");
-  };
-  const task = app.task("task", flow, { onFailure: () => {} });
-  const [id, unknown] = [await task.send({}), await app.task("unknown").send({})];
-  await app.run({ untilEmpty: true });
-  assert.match((await task.status(id)).error, /finish the upgrade/);
-  assert.match((await task.status(unknown)).error, /has no task/);
-  assert.match(log.join(), /cannot declare the failure handlers/);
-  assert.deepEqual([await task.cancel(id), await task.retry(id)], [2, 2]);
-  app.queue(queue, { privateResults: true });
-  await assert.rejects(app.declare(), /too old for .*privateResults/);
 });
 
 // The compiler is the test.

@@ -4,11 +4,9 @@ import { randomInt } from "node:crypto";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
-import http2 from "node:http2";
-import { type AddressInfo, createServer } from "node:net";
+import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { App, type AppOptions, Client, type ClientOptions } from "ftqueue";
@@ -37,12 +35,12 @@ export function owned<T extends ChildProcess>(child: T): T {
 
 let apps = 0;
 
-/** An app with a queue of its own, and its log. With `defaults`, it has a name of its own too. */
+/** An app with a name and a queue of its own, and its log. */
 export function newApp(options: AppOptions = {}) {
   const [queue, log] = [options.queue ?? `queue-${++apps}`, [] as string[]];
   const note = (line: string) => log.push(line);
   return {
-    app: new App({ name: options.defaults && queue, ...options, queue, logger: { info: note, warn: note, error: note } }),
+    app: new App({ name: queue, ...options, queue, logger: { info: note, warn: note, error: note } }),
     queue,
     log,
   };
@@ -61,37 +59,6 @@ export function bothWays(options: AppOptions) {
       return check(app, () => fake.run({ throwErrors: false }), log);
     });
   };
-}
-
-/** Where a request has the first field that release 0.5.0 does not know. */
-function firstNewField(value: unknown, path = ""): string | undefined {
-  const isNew =
-    /(^|\.)(finishedStep|notBegun|waitFor|onFailure|privateResults|keyScope|taskAttempts|defaultAttempts|burst)$|\]\.maxAge$/;
-  if (isNew.test(path)) return path;
-  const pathOf = (key: string) => (Array.isArray(value) ? `${path}[${key}]` : `${path}${path && "."}${key}`);
-  const inner = typeof value === "object" ? Object.entries(value ?? {}) : [];
-  return inner.map(([key, each]) => firstNewField(each, pathOf(key))).find(Boolean);
-}
-
-/** Passes calls on, but refuses what release 0.5.0 does not know, in its words. */
-export async function olderReplica(endpoints: string[]): Promise<string> {
-  const headers = { "content-type": "application/json" };
-  const server = http2.createServer(async (request, response) => {
-    // A worker that ends cancels its calls.
-    const body = await text(request).catch(() => "");
-    if (!body) return;
-    const field = firstNewField(JSON.parse(body));
-    const message = `the request cannot be read: ${field} is unknown: the body must be an object with fields among …`;
-    const refuse = (status: number, code: string, reason: string) =>
-      response.writeHead(status, headers).end(JSON.stringify({ code, reason, message }));
-    if (field) return refuse(400, "invalid_argument", "REQUEST_MALFORMED");
-    if (/ChangeFlow|AddTracebacks/.test(request.url)) return refuse(404, "unimplemented", "METHOD_UNKNOWN");
-    const url = `http://${endpoints[0]}${request.url}`;
-    const real: { status: number; text(): Promise<string> } = Object(await fetch(url, { method: "POST", headers, body }));
-    response.writeHead(real.status, headers).end(await real.text());
-  });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
 type Protocol = "tcp" | "udp";
@@ -115,7 +82,7 @@ async function reserve(kind: Protocol): Promise<string> {
 }
 
 /** Real replicas on loopback. */
-export async function startCluster(size: number, { secure = false, held = false } = {}) {
+export async function startCluster(size: number, { secure = false, backup = "", env = {} } = {}) {
   const folder = scratch();
   const file = (name: string) => join(folder, "certs", name);
   execFileSync(BINARY, ["certs", file("")], { stdio: "pipe" });
@@ -126,12 +93,16 @@ export async function startCluster(size: number, { secure = false, held = false 
   const endpoints = await addresses("tcp");
   flags.push(`--cluster=${(await addresses("udp")).map((address, id) => `${id}=${address}`)}`);
   flags.push(`--cluster-key-file=${file("cluster.key")}`, "--memory=256MiB", "--stop-with-stdin");
-  if (held) flags.push("--hold-upgrade");
+  if (backup) flags.push("--cluster-name=restored");
 
   const replicas = endpoints.map((endpoint, id) => {
     mkdirSync(`${folder}/${id}`);
+    if (backup)
+      execFileSync(BINARY, ["restore", backup, `--id=${id}`, `--data=${folder}/${id}`, "--cluster-name=restored"], {
+        stdio: "pipe",
+      });
     const words = ["serve", `--id=${id}`, `--listen=${endpoint}`, `--data=${folder}/${id}`, ...flags];
-    return owned(spawn(BINARY, words, { stdio: ["pipe", "ignore", "ignore"] }));
+    return owned(spawn(BINARY, words, { env: { ...process.env, ...env }, stdio: ["pipe", "ignore", "ignore"] }));
   });
   const options: ClientOptions = {
     endpoints,

@@ -69,6 +69,25 @@ onBoth("only a successful attempt has follow-ups, and no hook hides a failure", 
   assert.deepEqual(ran, ["busy", " 2", "paid.card 2"]);
 });
 
+onBoth("a send with an idempotency key has the headers of hooks, except those of traces", async (app) => {
+  const { queue } = app.task("none");
+  const task = app.task("task", { topics: [queue] });
+  await app.declare();
+  const earlier = await task.send({}, { idempotencyKey: `${queue}/earlier` });
+  let span = 0;
+  app.use({ onSend: ({ headers }) => Object.assign(headers, { tenant: "acme", traceparent: `${++span}` }) });
+  for (const _ of [1, 2]) {
+    assert.equal(await task.send({}, { idempotencyKey: `${queue}/earlier` }), earlier);
+    assert.equal(await task.send({}, { idempotencyKey: `${queue}/job` }), 2n);
+    await app.publish(queue, {}, { idempotencyKey: `${queue}/event` });
+  }
+  await assert.rejects(task.send({ other: 1 }, { idempotencyKey: `${queue}/job` }), { reason: "REQUEST_REUSED" });
+  assert.deepEqual(
+    (await app.client.call("ListItems", { queue })).items.map(({ headers }) => headers),
+    [{ task: "task" }, { task: "task", tenant: "acme" }, { tenant: "acme" }],
+  );
+});
+
 onBoth("jobs that this code cannot run cost no attempt, unless their body is wrong", async (app, run) => {
   const task = app.task("task", () => {}, { parse: () => assert.fail("no address") });
   await assert.rejects(task.send({} as never), /no address/);
@@ -116,6 +135,28 @@ onBoth("a flow folds, joins and keeps its steps, and a wait is no failure", asyn
   assert.deepEqual(failures, ["square"]);
 });
 
+onBoth("joins, folds and batches revive the results of each child's task", async (app, run) => {
+  // They return what another language would.
+  const count = app.task<object, bigint>("count", () => 7 as never, { revive: { result: "bigint" } });
+  const stamp = app.task<object, { at: Date }>("stamp", () => ({ at: "1970-01-01T01:00:00+01:00" }) as never, {
+    revive: { at: "date" },
+  });
+  const plain = app.task("plain", () => 7);
+  const flow = async (_: object, job: Job) => {
+    await job.spawn("typed", stamp, [{}]);
+    const typed = await job.join(stamp);
+    await job.spawn("count", count, [{}]);
+    await job.spawn("plain", plain, [{}]);
+    return [typed, await job.join(), await job.fold("sum", count, [{}, {}], 0n, (sum, n) => sum + n)];
+  };
+  const parent = app.task("parent", flow, { keepResult: "1h", maxAttempts: 1 });
+  const total = app.task("total", ({ results }: { results: bigint[] }) => results, { keepResult: "1h", batch: true });
+  const [id, batch] = [await parent.send({}), await total.after(count, [{}]).send({})];
+  await run();
+  assert.deepEqual(await parent.result(id), [[{ at: new Date(0) }], [7n, 7], 14n]);
+  assert.deepEqual(await total.result(batch), [7n]);
+});
+
 onBoth("a batch shows the progress of its children", async (app, run) => {
   const part = app.task("part", ({ n }: { n: number }) => n || Promise.reject(new Retry("busy", { delay: "1h" })));
   const total = app.task("total", ({ results }: { results: number[] }) => results.length, { batch: true });
@@ -144,7 +185,6 @@ onBoth("mistakes in a flow make the job dead, and leave the process alive", asyn
   const mistakes: [RegExp, (job: Job) => unknown][] = [
     [/one at a time/, (job) => Promise.all([job.step("a", () => 1), job.step("b", () => 2)])],
     [/one at a time/, (job) => void job.spawn("forgotten", child, [{}, {}], { window: 1 })],
-    [/inside the step/, (job) => job.step("a", assert.fail).catch(() => job.step("b", () => 2))],
     [/outside the step/, (job) => job.step("a", () => job.followUp(child, {}))],
     [/step 'now'.*WeakMap/, (job) => job.step("now", () => new WeakMap()).catch(() => {})],
     [/step 'long'.*64 KiB/, (job) => job.step("long", () => "x".repeat(70_000))],
@@ -157,6 +197,16 @@ onBoth("mistakes in a flow make the job dead, and leave the process alive", asyn
   for (const [at, [message]] of mistakes.entries()) {
     await assert.rejects(parent.result(ids[at] ?? null, { timeout: 0 }), { name: "JobFailed", message });
   }
+});
+
+onBoth("a call after a failed step does not run, and the attempt ends with the step's error", async (app, run, log) => {
+  const fail = () => Promise.reject(new Retry("busy", { delay: "1h" }));
+  const task = app.task("task", (_, job) => job.step("a", fail).catch(() => job.step("b", assert.fail)));
+  const id = await task.send({});
+  await run();
+  const { state, error } = await task.status(id);
+  assert.deepEqual([state, error.split(";")[0]], ["delayed", "Retry: busy"]);
+  assert.match(log.join(), /skips step 'b'.*inside the step/);
 });
 
 onBoth("a delay as the message of a Retry gets a warning", async (app, run, log) => {

@@ -8,7 +8,7 @@ import { Fake } from "ftqueue/testing";
 import { newApp, until } from "./support.ts";
 
 function failing(errorOf: (n: number) => unknown, respond = async (_: number) => {}) {
-  const { app } = newApp();
+  const { app } = newApp({ name: "" });
   const fake = new Fake(app);
   const calls: api.TracebackInput[][] = [];
   const call = app.client.call.bind(app.client);

@@ -5,10 +5,13 @@ import { Fake } from "ftqueue/testing";
 import { decode, encode } from "../dist/client/codec.js";
 import { MESSAGES } from "../dist/generated/tables.js";
 import { partsOf } from "../dist/tasks/batch.js";
+import type { Outgoing } from "../dist/tasks/items.js";
 import { bytes, read, write } from "../dist/tasks/json.js";
 import { pack, unpack, unwrap, wrap } from "../dist/tasks/values.js";
 import { describe } from "../dist/worker/outcome.js";
 import { newApp } from "./support.ts";
+
+const parts = (...given: Parameters<typeof partsOf>) => partsOf(...given).inputs as (() => Outgoing)[];
 
 let seed = 1;
 function below(end: number): number {
@@ -92,14 +95,14 @@ test("notes that do not fit the body change nothing", () => {
 
 test("a batch passes on numbers as they were spelt", () => {
   const body = '{"float":1.0,"id":18446744073709551615}';
-  assert.deepEqual(partsOf(bytes(`{"jobs": [{"bodies": [${body}]}]}`), () => true)[0]?.().item.body, bytes(body));
+  assert.deepEqual(parts(bytes(`{"jobs": [{"bodies": [${body}]}]}`), () => true)[0]?.().item.body, bytes(body));
 });
 
 test("a nested batch is allowed by its queue, but not by its task", () => {
   const headers = { task: "known", "ftqueue-batch": "" };
   const body = bytes(JSON.stringify({ jobs: [{ queue: "internal", headers, bodies: [{}] }] }));
   assert.throws(() => partsOf(body, (_, task) => task === "known"), /batchQueues/);
-  assert.equal(partsOf(body, (queue) => queue === "internal").length, 1);
+  assert.equal(parts(body, (queue) => queue === "internal").length, 1);
 });
 
 test("seeded errors fit into 1,000 bytes, with their first cause", () => {
@@ -150,7 +153,7 @@ test("a spawn that is longer than its checked inputs sends each once", async () 
     "parent",
     async (_, job) => {
       await job.spawn("all", child, inputs, { window: 600 });
-      return (await job.join({ allowFailures: true })).failed;
+      return (await job.join({ allowFailures: true })).skipped;
     },
     { keepResult: "1h" },
   );

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
-import { CallError, type Job, JobFailed, Reject } from "ftqueue";
+import { type Job, JobFailed, Reject } from "ftqueue";
 import { newApp, startCluster, until } from "./support.ts";
 
 const cluster = await startCluster(1);
@@ -165,7 +165,7 @@ test("a dead letter has failed, and its error cannot forge a log line", async ()
   assert.deepEqual((await app.client.call("ListItems", { queue: "letters" })).items, []);
 });
 
-test("without ChangeFlow, a nested flow is cancelled and retried, and no other is", async () => {
+test("a nested flow is cancelled and retried, and no other is", async () => {
   const { app, queue } = newApp(cluster.options);
   const leaf = app.task("leaf", () => 1, { queue: "leaves" });
   const add = (sum: number, n: number) => sum + n;
@@ -174,14 +174,7 @@ test("without ChangeFlow, a nested flow is cancelled and retried, and no other i
   const [id, other] = [await root.send({}), await root.send({})];
   await app.run({ untilEmpty: true, queues: [queue] });
 
-  const real = app.client.call.bind(app.client);
-  const unknown = new CallError("no such call", "UNIMPLEMENTED", "");
-  const call: typeof real = (method, request) => (method === "ChangeFlow" ? Promise.reject(unknown) : real(method, request));
-  const denied = new CallError("no", "PERMISSION_DENIED", "RIGHT_MISSING");
-  app.client.call = (method, request) => (Object(request).queue === "leaves" ? Promise.reject(denied) : call(method, request));
-  await assert.rejects(root.cancel(id), /3 children .* permissions/);
-  app.client.call = call;
-  assert.equal(await root.cancel(id), 6);
+  assert.equal(await root.cancel(id), 9);
   await app.run({ untilEmpty: true });
   await assert.rejects(root.result(id), /cancelled/);
   assert.equal(await root.result(other), 6);

@@ -7,7 +7,7 @@ import { CallError, is, isDenial, isOutage, lacksPlace } from "./errors.js";
 import type { Link } from "./link.js";
 import { Merger } from "./merge.js";
 import { type Name, Names, newName } from "./names.js";
-import { explained, OlderReplicas } from "./older.js";
+import { RELEASE, ReleaseCheck } from "./release.js";
 import { Replicas } from "./replicas.js";
 import { type ClientOptions, type Settings, settingsOf, warnOfPlainToken } from "./settings.js";
 import { Unanswered } from "./unanswered.js";
@@ -38,7 +38,7 @@ export class Client implements Caller {
   onAccepted?: (endpoint: string) => void;
   readonly #replicas: Replicas;
   readonly #names = new Names();
-  readonly #older = new OlderReplicas();
+  readonly #release = new ReleaseCheck((...limits) => this.#tries(CALLS.CheckRelease, { release: RELEASE }, ...limits));
   readonly #unanswered = new Unanswered();
   readonly #merger = new Merger(
     this.#names,
@@ -108,11 +108,13 @@ export class Client implements Caller {
 
   /** Tries the replicas in turn until one responds, an error is final, or no time is left. */
   async #tries(call: Call, request: Fields, left: number, signal?: AbortSignal): Promise<unknown> {
+    // These two show why a cluster is not ready.
+    if (!this.#release.hasPassed && call !== CALLS.CheckRelease && call !== CALLS.Status)
+      left = await this.#release.pass(left, signal);
     const replicas = this.#replicas;
     const override = call.overrides.find(([field, value]) => (value ? request[field] === value : isSet(request[field])));
     const isRepeatable = (override?.[2] ?? call.repeat) !== "REPEAT_UNSAFE";
-    const { leftOut } = this.#older;
-    let message = encode(call.input, request, leftOut) as Fields;
+    const message = encode(call.input, request) as Fields;
     let wait = call === CALLS.Receive ? millis((request.wait as Duration) ?? 0) : 0;
     let best: CallError | undefined;
     let maybeExecuted = false;
@@ -129,7 +131,7 @@ export class Client implements Caller {
         link = chosen;
         const send = (fields: unknown) => chosen.call(call, JSON.stringify(fields), Math.min(wait + share, MINUTE), signal);
         const response = await (call === CALLS.Receive
-          ? this.#unanswered.attempt((more) => send({ ...message, ...(encode(call.input, more, leftOut) as Fields) }))
+          ? this.#unanswered.attempt((more) => send({ ...message, ...(encode(call.input, more) as Fields) }))
           : send(message));
         replicas.learn(link);
         if (poll.size) this.onAccepted?.(link.endpoint);
@@ -140,11 +142,6 @@ export class Client implements Caller {
           // Otherwise an impatient caller would call a silent replica again and again.
           if (link && spent > SHORTEST_TRY) replicas.leave(link);
           throw error;
-        }
-        // It keeps the request's name, because a newer replica may have executed an earlier try.
-        if (this.#older.learns(call.input, error, leftOut)) {
-          message = encode(call.input, request, leftOut) as Fields;
-          continue;
         }
         maybeExecuted ||= error.outcome === "unknown";
         // Another replica may be newer, and a new link reads the credentials again.
@@ -175,7 +172,7 @@ export class Client implements Caller {
           const isInvalid = is(best, "INVALID_ARGUMENT") && !is(best, "REQUEST_TOO_LARGE");
           if (maybeExecuted && best.outcome === "not_executed" && !isInvalid) best.outcome = "unknown";
           if (is(best, "NOT_CONNECTED") && replicas.count === 1) best.message += LIST_ALL;
-          throw explained(best);
+          throw best;
         }
         if (wait) [wait, message.wait] = [0, "0s"];
         if (pause) await sleep(pause, signal);

@@ -7,10 +7,9 @@ export type Fields = Record<string, unknown>;
 
 const FIELDS = new Map(Object.entries(MESSAGES).map(([name, fields]) => [name, Object.entries(fields)]));
 
-/** `leftOut` has fields as `Message.field`. */
-export function encode(kind: string, value: unknown, leftOut?: readonly string[]): unknown {
+export function encode(kind: string, value: unknown): unknown {
   if (value === undefined || value === null) return undefined;
-  if (Array.isArray(value)) return value.map((each) => encode(kind, each, leftOut));
+  if (Array.isArray(value)) return value.map((each) => encode(kind, each));
   if (kind === "bigint") return String(value);
   if (kind === "bytes") return Buffer.from(value as Uint8Array).toString("base64");
   if (kind === "Duration") return `${(millis(value as Duration) / 1000).toFixed(3)}s`;
@@ -24,7 +23,7 @@ export function encode(kind: string, value: unknown, leftOut?: readonly string[]
   const message: Fields = {};
   for (const [name, inner] of Object.entries(value)) {
     if (!fields[name]) throw new TypeError(`${kind} has no field '${name}'`);
-    if (!leftOut?.length || !leftOut.includes(`${kind}.${name}`)) message[name] = encode(fields[name][0], inner, leftOut);
+    message[name] = encode(fields[name][0], inner);
   }
   return message;
 }

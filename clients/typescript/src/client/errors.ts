@@ -42,7 +42,7 @@ export function ignore(...names: string[]): (error: unknown) => undefined {
 /** Whether another replica, or the same one later, may answer. */
 export function isOutage(error: unknown): boolean {
   if (is(error, "STORAGE_FULL")) return !(error as CallError).metadata.replicas;
-  return is(error, "UNAVAILABLE", "DEADLINE_EXCEEDED", "CANCELED", "OVERLOADED");
+  return is(error, "UNAVAILABLE", "DEADLINE_EXCEEDED", "CANCELED", "OVERLOADED", "REPLICA_TOO_OLD");
 }
 
 /** Whether a replica has refused the caller, by its own callers file. */

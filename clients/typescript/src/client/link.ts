@@ -160,8 +160,7 @@ export class Link {
   #read(call: Call, headers: Head, body: Buffer): unknown {
     const { ":status": status, "content-type": type = "", "content-encoding": encoding } = headers;
     if (type.startsWith("application/grpc")) {
-      const message = `the replica at ${this.endpoint} is too old: this library needs FTQueue 0.5.0 or later`;
-      throw new CallError(message, "UNIMPLEMENTED", "REPLICA_TOO_OLD");
+      throw new CallError(`${this.endpoint} speaks only gRPC`, "UNIMPLEMENTED", "METHOD_UNKNOWN");
     }
     if (!status) {
       throw new CallError(

@@ -25,6 +25,8 @@ export interface ClientOptions {
   tokenFile?: string;
 }
 
+export const CLIENT_OPTIONS = "endpoints timeout failoverAfter tlsCa tlsName tlsCert tlsKey token tokenFile".split(" ");
+
 export interface Settings extends Required<ClientOptions> {
   endpoints: string[];
   timeout: number;
@@ -47,7 +49,7 @@ export function settingsOf(options: ClientOptions): Settings {
     token: options.token ?? variable("TOKEN"),
     tokenFile: path(options.tokenFile ?? (options.token === undefined ? variable("TOKEN_FILE") : "")),
   };
-  checkOptions(options, Object.keys(settings));
+  checkOptions(options, CLIENT_OPTIONS);
   const wrong = settings.endpoints.find((endpoint) => !isEndpoint(endpoint));
   if (wrong !== undefined) throw new TypeError(`'${wrong}' is not HOST:PORT, such as 127.0.0.1:7001 or [::1]:7001`);
   if (settings.failoverAfter < 200) throw new RangeError("failoverAfter must be at least 200 ms");
@@ -74,7 +76,7 @@ export function warnOfPlainToken({ endpoints, tlsCa, token, tokenFile }: Setting
   process.emitWarning(message, { code: "FTQUEUE_PLAIN_TOKEN" });
 }
 
-/** In plain JavaScript, a misspelt option would be ignored. */
+/** In plain JavaScript, an unknown option would be ignored. */
 export function checkOptions(options: object, known: string[]): void {
   const unknown = Object.keys(options).find((name) => !known.includes(name));
   if (unknown) throw new TypeError(`there is no option '${unknown}', only ${known.join(", ")}`);

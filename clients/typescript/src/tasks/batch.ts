@@ -1,8 +1,9 @@
 // A batch is one job of its last task, which has the other jobs in its body. See docs/reference/task-convention.md.
 
 import { millis } from "../time.js";
+import type { Source } from "./children.js";
 import { Misfit, Reject } from "./endings.js";
-import { BATCH, MAX_BYTES, type Outgoing, TYPED } from "./items.js";
+import { BATCH, MAX_BYTES, type Outgoing, shortened, TYPED } from "./items.js";
 import { bytes, isPlain, read, readObject, readVerbatim, write } from "./json.js";
 
 interface Jobs {
@@ -17,11 +18,8 @@ interface Jobs {
   groups?: string[];
 }
 
-/**
- * The parts are of one task, and differ only in body, key, group and the notes of their types.
- * `hasScope` is false with an idempotency key, because a repeat by code without `defaults` must have the same body.
- */
-export function asBatch(last: Outgoing, parts: Outgoing[], allowFailures: boolean, hasScope: boolean): Outgoing {
+/** The parts are of one task, and differ only in body, key, group and the notes of their types. */
+export function asBatch(last: Outgoing, parts: Outgoing[], allowFailures: boolean): Outgoing {
   const runs: [Outgoing, ...Outgoing[]][] = [];
   for (const part of parts) {
     const run = runs.at(-1);
@@ -43,7 +41,8 @@ export function asBatch(last: Outgoing, parts: Outgoing[], allowFailures: boolea
       delay,
       ttl,
       keys: column("key"),
-      key_scope: run.find(({ item }) => hasScope && item.keyScope)?.item.keyScope,
+      // The cluster itself gives a job its task as the scope.
+      key_scope: run.find(({ item }) => item.keyScope && item.keyScope !== shortened(`${item.headers.task}`))?.item.keyScope,
       groups: column("group"),
     };
   });
@@ -52,8 +51,8 @@ export function asBatch(last: Outgoing, parts: Outgoing[], allowFailures: boolea
   return { ...last, item: { ...last.item, body, headers: { ...last.item.headers, [BATCH]: "1" } } };
 }
 
-/** The children of a batch, each as a function that encodes it. Throws unless all of them are allowed. */
-export function partsOf(body: Uint8Array, allows: (queue?: string, task?: string) => boolean): (() => Outgoing)[] {
+/** The children of a batch. Throws unless all of them are allowed. */
+export function partsOf(body: Uint8Array, allows: (queue?: string, task?: string) => boolean): Source<() => Outgoing> {
   const { jobs } = read(body) as { jobs: Jobs[] };
   if (!Array.isArray(jobs) || !jobs.every((each) => isPlain(each) && Array.isArray(each.bodies))) {
     throw new Reject("the body is not that of a batch");
@@ -65,7 +64,7 @@ export function partsOf(body: Uint8Array, allows: (queue?: string, task?: string
   }
   // The children can be of a language in which 1.0 is not 1.
   const verbatim = readVerbatim(body) as { jobs: Jobs[] };
-  return jobs.flatMap(({ queue, headers, priority, keys, key_scope, groups, ...times }, at) => {
+  const inputs = jobs.flatMap(({ queue, headers, priority, keys, key_scope, groups, ...times }, at) => {
     const [delay, ttl] = [times.delay, times.ttl].map((seconds) => (seconds ? seconds * 1000 : undefined));
     return (verbatim.jobs[at]?.bodies ?? []).map((args, index) => () => {
       const [key, group] = [keys?.[index], groups?.[index]];
@@ -73,4 +72,6 @@ export function partsOf(body: Uint8Array, allows: (queue?: string, task?: string
       return { queue, item: { body: bytes(JSON.stringify(args)), headers: { ...headers }, ...options } };
     });
   });
+  const [task, ...others] = new Set(jobs.map(({ headers }) => headers?.task));
+  return { task: others.length ? undefined : task, inputs, encode: (part) => part(), siblings: true };
 }

@@ -4,24 +4,16 @@ import type { Caller } from "../client/client.js";
 import { CallError, ignore, is } from "../client/errors.js";
 import type { ChangeFlowRequest, Item } from "../generated/api.js";
 import { chunks, sharesKey } from "./items.js";
+import { pages } from "./pages.js";
 import { currentLetter, lettersByQueue, type Target } from "./results.js";
-import { cancelFlow, pages, retryFlow } from "./tree.js";
 
 /** Returns how many jobs have changed, with the descendants. */
 export async function changeFlow(client: Caller, target: Target, action: ChangeFlowRequest["action"]): Promise<number> {
   let [changed, unreached, skipped] = [0, 0, 0];
-  try {
-    for await (const page of pages((pageToken) => client.call("ChangeFlow", { ...target, action, pageToken }))) {
-      changed += Number(page.jobs + page.descendants);
-      unreached += Number(page.unreached);
-      skipped += Number(page.skipped);
-    }
-  } catch (error) {
-    if (!is(error, "UNIMPLEMENTED", "UPGRADE_UNDER_WAY") || action === "ACTION_RESTART") throw error;
-    const { queue, id } = (await client.call("GetItem", target)).item;
-    if (action === "ACTION_RETRY") return changed + (await retryFlow(client, { queue, id }));
-    for (const each of await idsOf(client, target)) changed += await cancelFlow(client, { queue, id: each });
-    return changed;
+  for await (const page of pages((pageToken) => client.call("ChangeFlow", { ...target, action, pageToken }))) {
+    changed += Number(page.jobs + page.descendants);
+    unreached += Number(page.unreached);
+    skipped += Number(page.skipped);
   }
   if (skipped) throw keyUsed(target.queue, skipped, changed);
   if (!unreached) return changed;

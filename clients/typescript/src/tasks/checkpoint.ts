@@ -15,10 +15,7 @@ export interface Entry {
   typed?: string;
   sent?: number;
   checked?: number;
-  /** Only workers of release 0.5.0 compare `head` and `last`. */
-  head?: string;
-  last?: string;
-  /** See inputs.ts. They count only if `hashed` equals `sent`, because a worker of release 0.5.0 does not update them. */
+  /** See inputs.ts. They count only if `hashed` equals `sent`: a stored entry can have gone on without them. */
   fields?: Record<string, string>;
   hashed?: number;
   ended?: boolean;
@@ -26,10 +23,12 @@ export interface Entry {
   got?: number;
   bad?: number;
   skipped?: number;
-  /** It includes skipped children, because a worker of release 0.5.0 takes any further gap for a lost result. */
+  /** How many gaps the results have, also for skipped children. Any further gap is a lost result. */
   failed?: number;
-  /** How many of `failed` are no failure: the skipped ones, if the app had `defaults` at the verdict. */
+  /** How many of `failed` are no failure: the skipped ones. An entry without it has counted them as failed. */
   excused?: number;
+  /** Whether `revive` applies to the results. Each run must see the values that the first one saw. */
+  revived?: true;
   sender?: string;
   timed_out?: boolean;
   /** The end of a wait that the cluster has forgotten, in milliseconds since 1970. */
@@ -85,7 +84,7 @@ export function kept({ value, typed }: Entry): unknown {
   return unwrap(read(write({ value, typed })) as Entry);
 }
 
-/** How many children were skipped up to this join, if `skipped` are by now. Release 0.5.0 did not note it. */
+/** How many children were skipped up to this join, if `skipped` are by now. A stored entry can lack that count. */
 export function skippedAt(entry: Pick<Entry, "bad" | "skipped">, skipped: number): number {
   return entry.skipped ?? Math.min(skipped, entry.bad ?? 0);
 }

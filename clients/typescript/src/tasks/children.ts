@@ -8,7 +8,8 @@ import { cut, type JobOptions, LABEL, MAX_BYTES, MAX_SAVED, type Outgoing, Parce
 import { readObject } from "./json.js";
 import type { Log } from "./log.js";
 import type { Registry } from "./registry.js";
-import { unwrap } from "./values.js";
+import { prepared } from "./sending.js";
+import { type Revive, revived, unwrap } from "./values.js";
 
 // In bytes. With the counts before it, it fits into a job's last error.
 const ROOM_FOR_CHILD = 480;
@@ -30,12 +31,13 @@ export interface JoinOptions {
   allowFailures?: boolean;
 }
 
-/** Results in order. Each `null` is a child that has failed, or was skipped for its key. Without `defaults`, `failed` counts both. */
+/** Results in order. Each `null` is a child that has failed, or was skipped for its key. */
 export type Joined<R> = (R | null)[] & { readonly failed: number; readonly skipped: number };
 
 export interface Source<A> extends Pick<SpawnOptions<A>, "window" | "results" | "siblings"> {
   /** The children's task, if they have one in common. */
   task?: string;
+  revive?: Revive;
   inputs: Inputs<A>;
   encode(input: A): Outgoing;
 }
@@ -46,13 +48,17 @@ interface Taken {
   sent(): Partial<Entry>;
 }
 
+interface Spawned extends Pick<Source<unknown>, "task" | "revive"> {
+  end: number;
+}
+
 /** The children of one run. */
 export class Children {
   #nextLabel = 0;
   /** Where the previous join or fold has ended. */
   #joined: { label: number; through: number; bad: number; skipped?: number } = { label: 0, through: 0, bad: 0 };
-  /** The tasks of the spawns since then. */
-  readonly #unjoined = new Set<string | undefined>();
+  /** The spawns since then. Their labels come before `end`. */
+  #unjoined: Spawned[] = [];
   #mustKeepResults = false;
 
   constructor(
@@ -61,34 +67,38 @@ export class Children {
   ) {}
 
   get hasUnjoined(): boolean {
-    return this.#unjoined.size > 0;
+    return this.#unjoined.length > 0;
   }
 
   spawn<A>(name: string, source: Source<A>): Promise<void> {
     return this.log.call({ call: "spawn", name }, (entry) => this.#send(entry, source));
   }
 
-  /** With `task`, all children must be of that task. */
-  join(allowFailures: boolean, task?: string): Promise<unknown[]> {
+  /** With `task`, all children must be of that task. Without `needsResults`, it only judges by their counts. */
+  join(allowFailures: boolean, task?: string, needsResults = true): Promise<unknown[]> {
     const { log } = this;
     return log.call({ call: "join", name: "" }, async (entry) => {
-      const other = task && [...this.#unjoined].find((name) => name !== task);
+      const other = task && this.#unjoined.find((it) => it.task !== task)?.task;
       if (other) log.mistake(`the join of '${task}' also covers children of '${other}': join those first`);
       if (this.#forgetsVerdict(entry)) entry.through = undefined;
       const isNew = entry.failed === undefined;
       if (isNew && log.saver.children.live) throw new Wait({ wait: 0 });
-      const values: unknown[] = new Array(this.#nextLabel - this.#joined.label);
+      if (isNew && this.#unjoined.some(({ revive }) => revive)) entry.revived = true;
+      const values: unknown[] = new Array(needsResults ? this.#nextLabel - this.#joined.label : 0);
       let [missing, through] = [values.length, this.#joined.through];
-      for await (const page of log.saver.results(through)) {
+      // Results need a permission on their children's queues, but counts do not.
+      if (isNew && !values.length) await log.saver.count();
+      for await (const page of values.length ? log.saver.results(through) : []) {
         const own = page.filter(({ number }) => number <= (entry.through ?? Infinity));
-        for (const { index, value, siblings } of this.#covered(own, this.#nextLabel)) {
+        for (const { index, value, siblings } of this.#covered(entry, own, this.#unjoined)) {
           values[index ?? values.length] = value;
           missing += siblings - 1;
         }
         through = Number(own.at(-1)?.number ?? through);
         if (own.length < page.length) break;
       }
-      if (isNew) await this.#judge(Object.assign(entry, { through }), missing, allowFailures);
+      if (isNew && needsResults) entry.through = through;
+      if (isNew) await this.#judge(entry, missing, allowFailures);
       const { failed = 0, excused = 0 } = entry;
       const skipped = this.#newlySkipped(entry.skipped);
       if (missing > failed) log.mistake("results that an earlier run has joined are lost: see `ftqueue check-bodies`");
@@ -122,11 +132,13 @@ export class Children {
       }
       this.#forgetsVerdict(entry);
       const { sent = 0, through = 0, failed } = entry;
+      if (source.revive && entry.got === undefined) entry.revived = true;
+      const spawned = [{ revive: source.revive, end: this.#nextLabel + sent }];
       // The check of the inputs comes first. Code that does not fit must not save, or the checkpoint would pass for its own.
       await this.#send(entry, source, async () => {
         for await (const page of failed === undefined ? log.saver.results(through) : []) {
           let folded = kept(entry) as T;
-          for (const { value, siblings } of this.#covered(page, this.#nextLabel + sent)) {
+          for (const { value, siblings } of this.#covered(entry, page, spawned)) {
             folded = reduce(folded, value as R);
             entry.got = (entry.got ?? 0) + 1 - siblings;
           }
@@ -163,7 +175,7 @@ export class Children {
       log.mismatch(`the input differs from that of an earlier run of ${title(entry)}, in ${how}: compute it in a step`);
     const check = new InputCheck(checked, entry.fields);
     let [count, end] = [0, Infinity];
-    let latest = (): Partial<Entry> => ({ sent: 0, head: "", last: "" });
+    let latest = (): Partial<Entry> => ({ sent: 0 });
     let parcel = new Parcel(MAX_BYTES - MAX_SAVED);
     const taken: Taken[] = [];
     const begin = async () => {
@@ -186,7 +198,7 @@ export class Children {
       }
       const child = storable(`input ${index} of ${title(entry)}`, () => encode(input));
       if (index >= sent) {
-        this.app.hooked(child);
+        prepared(this.app, child);
         if (results) child.item.headers[LABEL] = String(this.#nextLabel + index);
         while (!parcel.add(child)) await flush(false);
       }
@@ -199,24 +211,28 @@ export class Children {
     if (count === sent) await begin();
     if (!entry.ended) await flush(true);
     if (results) this.#nextLabel += count;
-    this.#unjoined.add(source.task);
+    this.#unjoined.push({ task: source.task, revive: source.revive, end: this.#nextLabel });
   }
 
-  /** The results whose labels lie between the previous join and `end`. That of a sibling has no index. */
-  *#covered(page: ChildResult[], end: number): Generator<{ index?: number; value: unknown; siblings: number }> {
+  /** The results of these spawns. That of a sibling has no index. */
+  *#covered(
+    entry: Entry,
+    page: ChildResult[],
+    spawns: Spawned[],
+  ): Generator<{ index?: number; value: unknown; siblings: number }> {
     for (const { body } of page) {
       const { child, value = null, typed, siblings = 0 } = readObject(body) ?? {};
       const [, digits, isSibling] = (typeof child === "string" && /^(\d+)(\+?)$/.exec(child)) || [];
       const label = Number(digits);
-      if (label >= this.#joined.label && label < end && typeof siblings === "number") {
-        yield { index: isSibling ? undefined : label - this.#joined.label, value: unwrap({ value, typed }), siblings };
-      }
+      const spawn = label >= this.#joined.label && spawns.find(({ end }) => label < end);
+      if (!spawn || typeof siblings !== "number") continue;
+      const result = revived(unwrap({ value, typed }), entry.revived && spawn.revive, "result");
+      yield { index: isSibling ? undefined : label - this.#joined.label, value: result, siblings };
     }
   }
 
-  /** Failed children were retried since the verdict, and no later children depend on it. In 0.5.0, a verdict was final. */
+  /** Failed children were retried since the verdict, and no later children depend on it. */
   #forgetsVerdict(entry: Entry): boolean {
-    if (!this.app.isCurrent) return false;
     const { live, dead, removed, skipped } = this.log.saver.children;
     const hasChanged = live > 0 || dead + removed + skipped < (entry.bad ?? 0);
     const { failed = 0, excused = 0 } = entry;
@@ -234,13 +250,10 @@ export class Children {
     const newlyBad = Math.max(bad - this.#joined.bad, 0);
     const failed = Math.max(missing, newlyBad);
     const newlySkipped = Math.min(this.#newlySkipped(skipped), failed);
-    const excused = this.app.isCurrent && (allowFailures || !needsAll) ? newlySkipped : 0;
+    const excused = allowFailures || !needsAll ? newlySkipped : 0;
     if (failed > excused && !allowFailures) {
       const counts = `${dead} dead, ${removed} removed, ${skipped} skipped, ${Math.max(missing - newlyBad, 0)} without a result`;
-      const rule = this.app.isCurrent
-        ? NO_RESULT
-        : 'with defaults: "0.6", a skipped child is no failure unless its result is read';
-      const ofSkips = newlySkipped > excused ? `; ${rule}` : "";
+      const ofSkips = newlySkipped > excused ? `; ${NO_RESULT}` : "";
       const cure = removed ? "; after a removal, retry from the start" : ofSkips;
       const first = firstFailure ? `; first: ${tell(firstFailure)}` : "";
       throw new Reject(`${failed - excused} of its children failed: ${counts}${cure}${first}`);
@@ -257,7 +270,7 @@ export class Children {
 
   #pass({ through = 0, bad = 0, skipped }: Entry): void {
     this.#joined = { label: this.#nextLabel, through, bad, skipped };
-    this.#unjoined.clear();
+    this.#unjoined = [];
   }
 }
 

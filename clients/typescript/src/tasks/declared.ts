@@ -4,11 +4,11 @@ import { ignore } from "../client/errors.js";
 import type { NewItemInput, Queue, ScheduleInput, SetQueueRequest, SubscriptionInput } from "../generated/api.js";
 import { millis } from "../time.js";
 import { oneLine, sharesKey, shortened } from "./items.js";
+import { pages } from "./pages.js";
 import type { Registry } from "./registry.js";
 import { keepResults } from "./results.js";
 import { declaredValues, isOverridden, type QueueSettings, requestOf, shown, storedValues } from "./settings.js";
 import type { AnyTask } from "./task.js";
-import { pages } from "./tree.js";
 
 export const DEFAULT_ATTEMPTS = 20;
 
@@ -53,7 +53,7 @@ async function storeSettings(app: Registry, name: string, settings: QueueSetting
   const [{ client, logger }, { deadQueue }] = [app, settings];
   const { queue } = await client.call("SetQueue", requestOf(name, settings));
   // Jobs stay dead while their dead-letter queue is missing.
-  if (app.isCurrent && deadQueue && !app.settings.has(deadQueue))
+  if (deadQueue && !app.settings.has(deadQueue))
     await client.call("SetQueue", { queue: deadQueue }).catch(ignore("PERMISSION_DENIED", "RESOURCE_EXHAUSTED"));
   for (const [setting, value] of Object.entries(declaredValues(settings))) {
     if (!isOverridden(queue, setting)) continue;
@@ -91,18 +91,18 @@ async function holdersOf({ client }: Registry, { queue, name, item: { key, keySc
 }
 
 /** The max attempts that the cluster must know of, or 0. It takes no longer names. */
-export function ownAttempts({ isCurrent }: Registry, { name, options: { maxAttempts = 0 } }: AnyTask): number {
-  return isCurrent && maxAttempts > DEFAULT_ATTEMPTS && Buffer.byteLength(name) <= 89 ? Math.min(maxAttempts, 1_000_000) : 0;
+export function ownAttempts({ name, options: { maxAttempts = 0 } }: AnyTask): number {
+  return maxAttempts > DEFAULT_ATTEMPTS && Buffer.byteLength(name) <= 89 ? Math.min(maxAttempts, 1_000_000) : 0;
 }
 
 /** How the failure handlers and max attempts of these tasks differ from what the queue has. */
-export function taskChanges(app: Registry, tasks: AnyTask[], queue?: Queue): Pick<SetQueueRequest, "onFailure" | "taskAttempts"> {
+export function taskChanges(tasks: AnyTask[], queue?: Queue): Pick<SetQueueRequest, "onFailure" | "taskAttempts"> {
   const stored = new Map(Object.entries(queue?.taskAttempts ?? {}));
-  const handlers = tasks.filter((task) => Boolean(task.failureTask) !== Boolean(queue?.onFailure?.includes(task.name)));
-  const attempts = tasks.filter((task) => ownAttempts(app, task) !== (stored.get(task.name) ?? 0));
+  const handlers = tasks.filter((task) => Boolean(task.failureTask) !== Boolean(queue?.onFailure.includes(task.name)));
+  const attempts = tasks.filter((task) => ownAttempts(task) !== (stored.get(task.name) ?? 0));
   return {
     ...(handlers.length && { onFailure: Object.fromEntries(handlers.map((task) => [task.name, Boolean(task.failureTask)])) }),
-    ...(attempts.length && { taskAttempts: Object.fromEntries(attempts.map((task) => [task.name, ownAttempts(app, task)])) }),
+    ...(attempts.length && { taskAttempts: Object.fromEntries(attempts.map((task) => [task.name, ownAttempts(task)])) }),
   };
 }
 
@@ -117,9 +117,9 @@ export async function declareTasks(app: Registry, tasks: AnyTask[], worksOn?: re
       // An app without either needs no permission, and what is declared needs none again.
       const before = (await app.client.call("GetQueue", { queue }).catch(ignore("NOT_FOUND", "PERMISSION_DENIED")))?.queue;
       const own = tasks.filter((task) => task.queue === queue || worksOn?.includes(queue));
-      const kept = (holds: (task: AnyTask) => unknown) => taskChanges(app, worksOn ? own.filter(holds) : own, before);
+      const kept = (holds: (task: AnyTask) => unknown) => taskChanges(worksOn ? own.filter(holds) : own, before);
       const { onFailure } = kept((task) => task.failureTask);
-      const { taskAttempts } = kept((task) => ownAttempts(app, task) > (Number(before?.taskAttempts?.[task.name]) || 0));
+      const { taskAttempts } = kept((task) => ownAttempts(task) > (Number(before?.taskAttempts[task.name]) || 0));
       if (onFailure || taskAttempts) await app.client.call("SetQueue", { queue, onFailure, taskAttempts });
     } catch (error) {
       errors.push(error);

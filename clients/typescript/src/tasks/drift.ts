@@ -8,10 +8,10 @@ import { millis } from "../time.js";
 import { timetableOf } from "./cron.js";
 import { declarationsOf, subscriptionsOf, taskChanges } from "./declared.js";
 import { oneLine } from "./items.js";
+import { pages } from "./pages.js";
 import type { Registry } from "./registry.js";
 import { resultsOf } from "./results.js";
 import { declaredValues, isOverridden, shown, storedValues } from "./settings.js";
-import { pages } from "./tree.js";
 
 /** One difference between the code and the cluster. */
 export interface Drift {
@@ -54,7 +54,7 @@ function compareSettings(app: Registry, name: string, queue: Queue | undefined, 
     if (declared !== present) note(isHeld ? "overridden" : "differs", setting, how);
   }
   const tasks = app.handled().filter((task) => task.queue === name);
-  const { onFailure = {}, taskAttempts = {} } = taskChanges(app, tasks, queue);
+  const { onFailure = {}, taskAttempts = {} } = taskChanges(tasks, queue);
   for (const [task, isOn] of Object.entries(onFailure))
     note(isOn ? "missing" : "differs", `the failure handler of '${task}'`, isOn ? undefined : "is on, but the code has none");
   for (const task of Object.keys(taskAttempts)) note("differs", `maxAttempts of the task '${task}'`);

@@ -38,6 +38,9 @@ export class Reject extends Error {
   override name = "Reject";
 }
 
+/** A send whose job would be lost. Inside a job it makes that wait for other code, because a deploy can bring the cure. */
+export class Mistake extends TypeError {}
+
 /** This worker's code cannot run the job, but that of another release may. */
 export class Misfit extends Error {
   /** In milliseconds. By default it follows from the job's age. With 0, the attempt counts. */

@@ -81,7 +81,7 @@ export class Flow {
   /** The function has returned. Throws unless the job is done. */
   async returned(): Promise<void> {
     this.log.check("the return");
-    if (this.children.hasUnjoined) await this.children.join(false);
+    if (this.children.hasUnjoined) await this.children.join(false, undefined, false);
     const [next] = this.log.ahead;
     if (next) this.log.mismatch(`code changed: the function returns where an earlier run called ${title(next)}`);
   }

@@ -2,11 +2,10 @@
 // and only the fields that both runs have. The order of keys, sets and maps does not count.
 
 import { types } from "node:util";
-import { sha256 } from "../client/names.js";
 import type { Entry } from "./checkpoint.js";
 import { argumentsOf, cut, type Outgoing } from "./items.js";
-import { isPlain, write } from "./json.js";
-import { type Fields, pack, wrap } from "./values.js";
+import { isPlain } from "./json.js";
+import { wrap } from "./values.js";
 
 // The others are not compared. Outer fields come first.
 const MOST_FIELDS = 32;
@@ -18,7 +17,6 @@ type Sums = Map<string, readonly [places: number, values: number]>;
 /** The hashes of the first `checked` inputs, and of the last one. */
 export class InputCheck {
   #head: Sums;
-  #plainHead = "";
 
   constructor(
     private readonly checked: number,
@@ -31,12 +29,10 @@ export class InputCheck {
   add(index: number, child: Outgoing): () => Partial<Entry> {
     const sums = new Map(this.#head);
     addFields(sums, index, child);
-    const last = sha256(`${child.item.headers.task} ${Buffer.from(identity(child))}`).slice(0, 16);
-    if (index < this.checked) [this.#head, this.#plainHead] = [sums, sha256(this.#plainHead + last).slice(0, 16)];
-    const head = this.#plainHead;
+    if (index < this.checked) this.#head = sums;
     return () => {
       const fields = Object.fromEntries(Array.from(sums, ([path, both]) => [path, both.map((it) => it.toString(36)).join()]));
-      return { sent: index + 1, head, last, fields, hashed: index + 1 };
+      return { sent: index + 1, fields, hashed: index + 1 };
     };
   }
 }
@@ -87,15 +83,6 @@ function mix(seed: number, text: string): number {
   let hash = stir(stir(seed + 1));
   for (let at = 0; at < text.length; at++) hash = stir(hash + text.charCodeAt(at) + 1);
   return stir(stir(hash));
-}
-
-/** Release 0.5.0 stored the fields that `parse` strips, so its hashes cover them. */
-function identity({ item, unstripped }: Outgoing): Uint8Array {
-  try {
-    return unstripped ? write(pack(unstripped as Fields).plain) : item.body;
-  } catch {
-    return item.body;
-  }
 }
 
 /** The inputs with their indexes, except those from `skipFrom` to before `skipTo`. Skipping costs no promise if it can. */

@@ -1,7 +1,6 @@
 // Jobs on their way to the cluster, and its limits.
 
 import type { CallOptions } from "../client/client.js";
-import { type CallError, is } from "../client/errors.js";
 import { MAX_BYTES, MAX_JOBS } from "../client/merge.js";
 import { sha256 } from "../client/names.js";
 import { checkOptions } from "../client/settings.js";
@@ -17,6 +16,7 @@ export const MAX_SAVED = 64 << 10;
 export const LABEL = "ftqueue-child";
 export const BATCH = "ftqueue-batch";
 export const TYPED = "ftqueue-typed";
+export const TIME_ZONE = "ftqueue-time-zone";
 export const TOO_LARGE = "put large data into object storage, and send its name";
 const EVENT_OPTIONS = ["delay", "dueTime", "ttl", "priority", "key", "replace", "group", "headers"];
 export const JOB_OPTIONS = ["queue", ...EVENT_OPTIONS];
@@ -32,7 +32,7 @@ export interface JobOptions<A> {
   ttl?: Duration;
   /** -9 to 9. Higher ones run first. */
   priority?: number;
-  /** A deduplication key: the send is skipped while a job waits with this key. With `defaults`, only one of its task counts. */
+  /** A deduplication key: the send is skipped while a job of its task or topic waits with this key. */
   key?: string | ((args: A) => string);
   /** Debounce: it replaces the job that waits with its key, if that one has `replace` too. */
   replace?: boolean;
@@ -49,8 +49,8 @@ export interface SendOptions<A> extends JobOptions<A>, CallOptions {
 
 export interface Outgoing extends Omit<BatchInput, "items"> {
   item: NewItemInput & { body: Uint8Array; headers: Record<string, string> };
-  /** The arguments, if the body lacks some of their fields. */
-  unstripped?: object;
+  /** Why it must not be sent. A flow still reads the inputs that it has sent. */
+  mistake?: string;
 }
 
 /** `stored` is the part of the arguments that goes into the body. */
@@ -68,10 +68,19 @@ export function newItem<A>(args: A, options: JobOptions<A>, stored = args): Outg
   });
   const headers = { ...options.headers };
   // A job can pass on its own headers, but these describe only itself.
-  for (const own of ["task", LABEL, BATCH, TYPED]) delete headers[own];
+  for (const own of ["task", LABEL, BATCH, TYPED, TIME_ZONE]) delete headers[own];
   const { plain, typed } = pack(stored as Fields);
   if (typed) headers[TYPED] = typed;
   return { body: write(plain), headers, delay, dueTime, ttl, priority, key, replace, group };
+}
+
+/** Python fills in `{name}`, and a template literal in plain quotes looks the same. */
+export function templateIn<A>({ key, group }: JobOptions<A>, args: A): string | undefined {
+  for (const [option, text] of Object.entries({ key, group })) {
+    if (typeof text !== "string" || !text.includes("{")) continue;
+    if ([...text.matchAll(/\{(?:args\.)?(\w+)[}.]/g)].some(([, name = ""]) => Object.hasOwn(Object(args), name)))
+      return `all its jobs would share the ${option} '${text}', because a text is no template: give a function of the arguments`;
+  }
 }
 
 function wrongType(option: string, takes: string, value: unknown): TypeError {
@@ -84,20 +93,11 @@ export function argumentsOf({ body, headers, topic }: Pick<Item, "body" | "heade
   return fields && unpack(headers[BATCH] && !topic ? { ...(fields.arguments as Fields) } : fields, headers[TYPED]);
 }
 
-export function newEvent<A>(topic: string, args: A, options: JobOptions<A>, isScoped: boolean): Outgoing {
+export function newEvent<A>(topic: string, args: A, options: JobOptions<A>): Outgoing {
   checkOptions(options, EVENT_OPTIONS);
   const item = newItem(args, options);
-  if (isScoped && item.key) item.keyScope = topic;
-  return { topic, item };
-}
-
-/** For `catch`: adds the cure to the refusal of a job that is too large. */
-export function withCure(items: readonly NewItemInput[]): (error: unknown) => never {
-  return (error) => {
-    const isLarge = items.some(({ body }) => Number(body?.length) > MAX_BYTES);
-    if (isLarge && is(error, "INVALID_ARGUMENT")) (error as CallError).message += `; arguments can have 1 MiB: ${TOO_LARGE}`;
-    throw error;
-  };
+  if (item.key) item.keyScope = topic;
+  return { topic, item, mistake: templateIn(options, args) };
 }
 
 /** Whether two jobs with these scopes share a key. */

@@ -10,7 +10,7 @@ import type { AnyTask, Task } from "./task.js";
 
 /** What a `Job` needs of the worker's attempt. */
 interface Run {
-  readonly app: { readonly isCurrent: boolean; checked(outgoing: Outgoing, by: { inJob: boolean }): Outgoing };
+  readonly app: { checked(outgoing: Outgoing, by: { inJob: boolean }): Outgoing };
   readonly item: Item;
   readonly task?: AnyTask;
   readonly label?: string;
@@ -53,16 +53,16 @@ export class Job {
   /** Publishes an event as a follow-up. */
   publish<A extends object>(topic: string, args: A, options: Omit<JobOptions<A>, "queue"> = {}): void {
     const { app } = this.#run;
-    this.#run.follow(() => app.checked(newEvent(topic, args, options, app.isCurrent), { inJob: true }));
+    this.#run.follow(() => app.checked(newEvent(topic, args, options), { inJob: true }));
   }
 
   /** A follow-up that this job's parent waits for too. The parent must allow `siblings`. */
   sibling<A extends object, R>(task: Task<A, R>, args: NoInfer<A>, options: JobOptions<A> = {}): void {
     if (!this.item.child) throw new Reject("only a child can add a sibling");
     this.#run.follow(() => {
-      const { queue, item } = task.outgoing(args, options, true);
-      if (this.#run.label) item.headers[LABEL] = this.#run.label.replace(/\+?$/, "+");
-      return { queue, item, siblings: true };
+      const outgoing = task.outgoing(args, options, true);
+      if (this.#run.label) outgoing.item.headers[LABEL] = this.#run.label.replace(/\+?$/, "+");
+      return { ...outgoing, siblings: true };
     });
   }
 
@@ -110,7 +110,7 @@ export class Job {
 
   /**
    * The results of the children since the last join, in order. To wait, it ends the function, which later runs again.
-   * Their task gives the type. With `allowFailures`, a child that has failed or was skipped for its key leaves `null`.
+   * Their task gives the type, and its `revive` applies. With `allowFailures`, a child that has failed or was skipped for its key leaves `null`.
    * Without it, the job is dead if it reads the result of a skipped child.
    */
   join<A extends object, R>(task: Task<A, R>): Promise<R[]>;
@@ -136,6 +136,7 @@ export class Job {
 
   #source<A extends object, R>(task: Task<A, R>, inputs: Inputs<A>, options: SpawnOptions<A>): Source<A> {
     const { window, results, siblings, ...rest } = options;
-    return { task: task.name, inputs, window, results, siblings, encode: (args) => task.outgoing(args, rest, true) };
+    const encode = (args: A) => task.outgoing(args, rest, true);
+    return { task: task.name, revive: task.options.revive, inputs, window, results, siblings, encode };
   }
 }

@@ -57,7 +57,7 @@ export class Log {
   #since = performance.now();
 
   constructor(
-    private readonly app: Registry,
+    app: Registry,
     readonly host: Host,
   ) {
     this.saver = new Saver(app.client, host.item, host.signal, (call) => host.untimed(call));
@@ -204,10 +204,7 @@ export class Log {
   /** The function has ended with this wait. Throws how to release the job if it cannot wait. */
   async wait(until: NonNullable<Wait["until"]>): Promise<void> {
     const checkpoint = this.#saved.mismatch === undefined ? undefined : this.#written();
-    await this.send("the wait", { ...until, checkpoint }).catch((error) => {
-      if (!until.waitFor || !is(error.cause, "UPGRADE_UNDER_WAY", "UNIMPLEMENTED")) throw error;
-      throw new Misfit("signals and sleeps need release 0.6.0 on all replicas: finish the upgrade");
-    });
+    await this.send("the wait", { ...until, checkpoint });
   }
 
   /** The function has thrown this. Returns what ends the run. */
@@ -249,10 +246,6 @@ export class Log {
     if (this.#ending instanceof Reject) this.host.warn(`has failed, so ${what} does not run: to act on a failure, use onFailure`);
     this.check(what);
     if (this.failedStep && title(this.failedStep) !== what) {
-      if (!this.app.isCurrent)
-        this.mistake(
-          `${what} follows a failure of ${title(this.failedStep)}: catch that error inside the step, or use onFailure`,
-        );
       const why = `skips ${what}, because ${title(this.failedStep)} has failed: catch that error inside the step, or use onFailure`;
       this.host.warn(why);
       this.#ending = new AfterFailure(`the job ${why}`);

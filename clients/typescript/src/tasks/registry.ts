@@ -17,7 +17,7 @@ export interface Send {
 }
 
 export interface Hook {
-  /** Can add headers to each job, follow-up, child and event. With an `idempotencyKey` they are left out. */
+  /** Can add headers to each job, follow-up, child and event. The repeat of an `idempotencyKey` must get the same, so those of traces are left out there. */
   onSend?(send: Send): void;
   /** Encloses each attempt, and must call `next`. It can throw another error than the job's, but cannot hide it. */
   aroundJob?(job: Job, next: () => Promise<void>): Promise<unknown>;
@@ -29,15 +29,12 @@ export interface Registry {
   readonly logger: Logger;
   /** Empty if it has none. */
   readonly name: string;
-  /** Whether it has the defaults of 0.6. */
-  readonly isCurrent: boolean;
   readonly hooks: readonly Hook[];
   readonly settings: ReadonlyMap<string, QueueSettings>;
   readonly schedules: ScheduleInput[];
   tasks(): AnyTask[];
   handled(): AnyTask[];
   taskOf(item: Item): AnyTask | undefined;
-  hooked(outgoing: Outgoing, idempotencyKey?: string): Outgoing;
   /** Throws or warns if this task cannot read the job, or without a task, one that handles the event. */
   checked(outgoing: Outgoing, by?: { task?: AnyTask; inJob?: boolean }): Outgoing;
   /** Throws if the app needs a name to declare this. */

@@ -122,9 +122,8 @@ interface Lookup {
   areKept: boolean;
   /** The task's `keepResult` in milliseconds; 0 if this process does not know it. */
   keptFor: number;
-  keyScope?: string;
-  /** For a task with topics: finds the scope for a key. */
-  scopeFor?: (key: string) => Promise<string>;
+  task: string;
+  scopeFor(key: string): string | Promise<string>;
 }
 
 export function linkedId(link?: Item): bigint {
@@ -185,7 +184,7 @@ export class Results {
       return (await this.#get(this.queue, { id })) ?? (await this.#kept(`id/${id}`)) ?? this.#deadLetter({ sourceIds: [id] });
     }
     const key = shortened(job.key);
-    const keyScope = (await this.lookup.scopeFor?.(key)) ?? this.lookup.keyScope;
+    const keyScope = await this.lookup.scopeFor(key);
     const stored = await this.#get(this.queue, { key, keyScope });
     if (stored && stored.id >= least && stored.state !== "STATE_DEAD") return stored;
     const letter = await this.#deadLetter({ key }, keyScope);
@@ -193,9 +192,9 @@ export class Results {
     const done = linkedId(await this.#kept(`key/${key}`, keyScope));
     if (dead && dead.id >= least && dead.id >= done) return (await this.#isOutdated(dead, keyScope)) ? undefined : dead;
     const result = done >= least ? await this.#kept(`id/${done}`) : undefined;
-    // The link that an older worker writes has no scope, so it can be another task's.
-    const isOfTopic = keyScope !== this.lookup.keyScope;
-    return isOfTopic || sharesKey(keyScope, shortened(result?.headers.task ?? "")) ? result : undefined;
+    // A stored link without a scope can be another task's. Only a topic's scope or a shared one admits that.
+    const { task } = this.lookup;
+    return keyScope !== shortened(task) || result?.headers.task === task || !result?.headers.task ? result : undefined;
   }
 
   /** Whether a dead job's kept key shows that another job has come after it, and is gone. */
@@ -210,7 +209,7 @@ export class Results {
   async #kept(key: string, keyScope?: string): Promise<Item | undefined> {
     const { areKept, keptFor } = this.lookup;
     const entry = areKept ? await this.#get(resultsOf(this.queue), { key: shortened(key), keyScope }) : undefined;
-    // An older worker or cluster keeps it for the longest time of its queue.
+    // A stored result without a time of its own stays for the longest time of its queue.
     const isOver = keptFor && !entry?.removeTime && Date.now() > Number(entry?.pushTime) + Math.max(keptFor, 1000);
     return isOver ? undefined : entry;
   }

@@ -1,7 +1,9 @@
 import type { Caller } from "../client/client.js";
 import { type CallError, is, isWorkerOutage } from "../client/errors.js";
-import type { ChildResult, Failure, Item, ProgressInput, SaveRequest } from "../generated/api.js";
+import type { ChildResult, Failure, Item, ListResultsResponse, ProgressInput, SaveRequest } from "../generated/api.js";
 import { MINUTE, sleep } from "../time.js";
+import { OTHER_CODE } from "./checkpoint.js";
+import { Misfit, nextOffer } from "./endings.js";
 import { counts } from "./results.js";
 
 const PAUSE = 500;
@@ -77,14 +79,31 @@ export class Saver {
 
   async *results(after: number): AsyncGenerator<ChildResult[]> {
     for (let more = true; more; ) {
-      const list = () => this.client.call("ListResults", { lease: this.item.lease, after, pageSize: 1000 });
-      const page = await this.untimed(this.#persist(list));
+      const page = await this.#list(after);
       more = page.more;
       after = Number(page.results.at(-1)?.number ?? after);
-      this.children = this.listed = counts(page.children);
-      this.firstFailure = page.firstFailure;
       yield page.results;
     }
+  }
+
+  /** Updates `listed` without reading any result. */
+  async count(): Promise<void> {
+    await this.#list(Number.MAX_SAFE_INTEGER);
+  }
+
+  async #list(after: number): Promise<ListResultsResponse> {
+    const { client, item } = this;
+    const list = () =>
+      client.call("ListResults", { lease: item.lease, after, pageSize: 1000 }).catch((error) => {
+        const { right, queue = item.queue } = Object(error.metadata);
+        if (!is(error, "PERMISSION_DENIED") || (right === "work" && queue === item.queue)) throw error;
+        // The results stay, so the flow goes on once an operator has granted the permission.
+        throw new Misfit(error.message, { delay: nextOffer(item) ?? MINUTE, lead: OTHER_CODE });
+      });
+    const page = await this.untimed(this.#persist(list));
+    this.children = this.listed = counts(page.children);
+    this.firstFailure = page.firstFailure;
+    return page;
   }
 
   async #report(): Promise<void> {
@@ -113,7 +132,6 @@ export class Saver {
       try {
         return await call();
       } catch (error) {
-        if (is(error, "UPGRADE_UNDER_WAY")) throw error;
         if (!isWorkerOutage(error) && !(is(error, "RESOURCE_EXHAUSTED") && ++refusals <= patience / PAUSE)) throw error;
       }
     }

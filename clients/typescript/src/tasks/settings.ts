@@ -2,6 +2,7 @@
 
 import { decode, encode } from "../client/codec.js";
 import type { Policy, PolicyInput, Queue, Rate, SetQueueRequest } from "../generated/api.js";
+import { MESSAGES } from "../generated/tables.js";
 import { type Duration, HOUR } from "../time.js";
 
 /** A setting that is left out stays as it is. `Policy` in queues.proto explains the inherited ones. */
@@ -13,6 +14,8 @@ export interface QueueSettings extends PolicyInput {
   paused?: boolean;
 }
 
+export const SETTINGS = ["lease", "maxAttempts", "paused", ...Object.keys(MESSAGES.Policy ?? {})];
+
 /** Durations are in milliseconds. */
 export type Value = number | boolean | string | Rate;
 export type Values = Record<string, Value>;
@@ -20,7 +23,7 @@ type Shown = Partial<Pick<Queue, "paused" | "leaseDuration" | "maxAttempts" | "p
 
 const NO_RATE = { count: 0, period: HOUR, burst: 0 };
 /** What a response means if it leaves these out. */
-const UNSET: Values = { rate: NO_RATE, ratePerGroup: NO_RATE, exemptWakes: false, privateResults: false, keepArguments: false };
+const UNSET: Values = { rate: NO_RATE, ratePerGroup: NO_RATE, exemptWakes: false, keepArguments: false };
 
 export function requestOf(queue: string, { lease, maxAttempts, paused, ...policy }: QueueSettings): SetQueueRequest {
   return { queue, leaseDuration: lease, maxAttempts, paused, policy };

@@ -1,5 +1,6 @@
 // The values that a job can wait for.
 
+import { checkOptions } from "../client/settings.js";
 import type { Duration } from "../time.js";
 import { Reject } from "./endings.js";
 import { read, write } from "./json.js";
@@ -33,6 +34,7 @@ export class Signal<T = unknown> {
     readonly name: string,
     readonly options: Readonly<SignalOptions<T>> = {},
   ) {
+    checkOptions(options, ["parse", "revive"]);
     if (!name || Buffer.byteLength(name) > 100) throw new RangeError("the name of a signal has 1 to 100 bytes");
   }
 }

@@ -5,8 +5,8 @@ import type { Caller } from "../client/client.js";
 import { ignore, is } from "../client/errors.js";
 import type { Item } from "../generated/api.js";
 import { sharesKey, shortened } from "./items.js";
+import { pages } from "./pages.js";
 import { findLetter, linkedId, resultsOf } from "./results.js";
-import { pages } from "./tree.js";
 
 export function matches(pattern: string, topic: string): boolean {
   return pattern.endsWith("*") ? topic.startsWith(pattern.slice(0, -1)) : topic === pattern;
@@ -14,25 +14,24 @@ export function matches(pattern: string, topic: string): boolean {
 
 /** It sees the jobs of its own scope, those of none, and the events that match its patterns. */
 export class Subscriber {
-  readonly #own: string;
   readonly #known: string[];
 
   constructor(
     private readonly client: Caller,
     private readonly queue: string,
     private readonly task: string,
+    private readonly own: string,
     private readonly patterns: readonly string[],
     private readonly signal?: AbortSignal,
   ) {
-    this.#own = shortened(task);
-    this.#known = [...new Set([...patterns.filter((it) => !it.endsWith("*")), this.#own])];
+    this.#known = [...new Set([...patterns.filter((it) => !it.endsWith("*")), this.own])];
   }
 
   /** The scope of its newest job with this key, also if only a dead letter or a result is left. */
   async toRead(key: string, withResults: boolean): Promise<string> {
     const { client, queue, signal } = this;
     const job = await this.#newest(queue, key, (it) => this.sees(it));
-    if (job && job.state !== "STATE_DEAD") return job.keyScope || this.#own;
+    if (job && job.state !== "STATE_DEAD") return job.keyScope || this.own;
     const letter = await findLetter(client, { sourceQueue: queue, key }, (it) => this.sees(it), signal);
     const isOwn = (link: Item) => this.#ownsLink(link);
     const link = withResults ? await this.#newest(resultsOf(queue), shortened(`key/${key}`), isOwn) : undefined;
@@ -41,7 +40,7 @@ export class Subscriber {
       { id: letter?.source?.id ?? 0n, item: letter },
       { id: linkedId(link), item: link },
     ];
-    return found.reduce((newest, each) => (each.id > newest.id ? each : newest)).item?.keyScope || this.#own;
+    return found.reduce((newest, each) => (each.id > newest.id ? each : newest)).item?.keyScope || this.own;
   }
 
   async toRetry(key: string): Promise<(string | undefined)[]> {
@@ -56,14 +55,14 @@ export class Subscriber {
     const live = oneJob ? jobs.filter((it) => it.state !== "STATE_DEAD") : [];
     // The cluster then refuses the call as ambiguous.
     if (live.length > 1) return [undefined];
-    return jobs.length ? [...new Set((live.length ? live : jobs).map((it) => it.keyScope || this.#own))] : [this.#own];
+    return jobs.length ? [...new Set((live.length ? live : jobs).map((it) => it.keyScope || this.own))] : [this.own];
   }
 
   /** An idempotency key counts only within a scope. So such a signal names none, unless it could only go astray. */
   async toRepeat(key: string): Promise<(string | undefined)[]> {
     const jobs = await this.#all(this.queue, key).catch(ignore("PERMISSION_DENIED"));
     const live = jobs?.filter((it) => it.state !== "STATE_DEAD") ?? [];
-    return [live.length && !live.some((it) => this.sees(it)) ? this.#own : undefined];
+    return [live.length && !live.some((it) => this.sees(it)) ? this.own : undefined];
   }
 
   /** A change needs no permission `read`. But only the jobs can tell which topics a pattern has matched. */
@@ -72,7 +71,7 @@ export class Subscriber {
   }
 
   sees({ keyScope, topic }: Item): boolean {
-    return sharesKey(this.#own, keyScope) || Boolean(topic && this.patterns.some((it) => matches(it, topic)));
+    return sharesKey(this.own, keyScope) || Boolean(topic && this.patterns.some((it) => matches(it, topic)));
   }
 
   /** A link has no topic, and another task's name can fit a pattern. The result names its task. */

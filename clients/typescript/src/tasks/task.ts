@@ -7,6 +7,7 @@ import { type Duration, millis } from "../time.js";
 import { asBatch } from "./batch.js";
 import { cancelLetters, cancelOnly, changeFlow, retry } from "./change.js";
 import type { JoinOptions } from "./children.js";
+import { timetableOf } from "./cron.js";
 import { type FailureHandler, ON_FAILURE, runHandler } from "./failure.js";
 import {
   JOB_OPTIONS,
@@ -17,11 +18,13 @@ import {
   Parcel,
   type SendOptions,
   shortened,
-  withCure,
+  TIME_ZONE,
+  templateIn,
 } from "./items.js";
 import type { Job } from "./job.js";
 import type { Registry } from "./registry.js";
 import { type JobRef, type ResultOptions, Results, type Status, type Target, targetOf } from "./results.js";
+import { prepared, refuseMistakes, store } from "./sending.js";
 import { asSignal, bodyOf, type Signal } from "./signal.js";
 import { stripped } from "./strip.js";
 import { inScopes, matches, Subscriber } from "./subscriber.js";
@@ -35,13 +38,15 @@ export type AnyTask = Task<any, any>;
 
 /** The inherited options are defaults for the task's jobs. */
 export interface TaskOptions<A> extends JobOptions<A> {
-  /** A job is dead after this many attempts. A limit that was set on the queue holds too; without `defaults`, so does its default of 20. */
+  /** A job is dead after this many attempts. A limit that was set on the queue holds too. */
   maxAttempts?: number;
+  /** Tasks of one queue with the same scope share their deduplication keys. It cannot be empty. Default: the task's name. */
+  keyScope?: string;
   /** After this time, `job.signal` aborts and the attempt has failed. Default: none. */
   timeLimit?: Duration;
   /** Keeps the return value for `result`: up to 366 days. */
   keepResult?: Duration;
-  /** It handles the events of these topics. A pattern is a name, or a prefix followed by `*`. */
+  /** It handles the events of these topics. A pattern is a name, or a prefix followed by `*`. The task can then have no `key`, `group`, `replace` or `onFailure`. */
   topics?: readonly string[];
   /** Its queue loses events while it is full. Otherwise their publishers are refused. */
   lossy?: boolean;
@@ -59,6 +64,7 @@ export interface TaskOptions<A> extends JobOptions<A> {
 
 const TASK_OPTIONS = [
   "maxAttempts",
+  "keyScope",
   "timeLimit",
   "keepResult",
   "topics",
@@ -79,8 +85,8 @@ export class Task<A extends object, R = void> {
   /** @internal */
   isFailureTask = false;
   readonly #app: Registry;
-  /** The options of which the log has warned. */
-  readonly #noted = new Set<string>();
+  /** Whose deduplication keys its jobs have. */
+  readonly #scope: string;
 
   constructor(
     app: Registry,
@@ -95,24 +101,27 @@ export class Task<A extends object, R = void> {
       throw new TypeError('revive takes "bigint" or "date" for each name');
     }
     for (const name of ["timeLimit", "keepResult"] as const) millis(options[name] ?? 0, name);
+    if (options.keyScope === "") throw new TypeError("keyScope cannot be empty: name one scope on the tasks that share keys");
+    const ofJobs = options.topics?.length && (["key", "group", "replace"] as const).find((it) => options[it]);
+    if (ofJobs)
+      throw new TypeError(`the ${ofJobs} of the task '${name}' would not hold for its events: give it to publish or send`);
     this.#app = app;
+    this.#scope = shortened(options.keyScope ?? name);
   }
 
   /** Sets the functions, so that senders need not import them. */
-  handle(handler: Handler<A, R>, { onFailure = this.options.onFailure }: { onFailure?: FailureHandler<A> } = {}): this {
+  handle(handler: Handler<A, R>, options: { onFailure?: FailureHandler<A> } = {}): this {
+    checkOptions(options, ["onFailure"]);
+    const { onFailure = this.options.onFailure } = options;
     if (this.handler) throw new TypeError(`the task '${this.name}' has a handler already`);
     // Its body would never run, and its jobs would count as done.
     if ([handler, onFailure].some((each) => /GeneratorFunction]$/.test(Object.prototype.toString.call(each))))
       throw new TypeError(`a handler of the task '${this.name}' cannot be a generator`);
-    if (this.options.topics?.length && (this.options.key || this.options.group || this.options.replace))
-      this.#app.logger.warn(
-        oneLine(`the key, group and replace of the task '${this.name}' do not hold for events: give them to publish`),
-      );
     if (onFailure) {
-      if (this.options.topics?.length)
-        this.#app.logger.warn(
-          oneLine(`the onFailure of the task '${this.name}' does not run for events, because those name no task`),
-        );
+      if (this.options.topics?.length) {
+        const cure = "let it send a follow-up to a task that does the work and has the onFailure";
+        throw new TypeError(`the onFailure of the task '${this.name}' would not run for its events: ${cure}`);
+      }
       if (Buffer.byteLength(this.name + ON_FAILURE) > 100)
         throw new RangeError("with onFailure, a task's name can have 89 bytes");
       this.failureTask = new Task<object, unknown>(this.#app, this.name + ON_FAILURE, this.queue, {
@@ -143,10 +152,11 @@ export class Task<A extends object, R = void> {
   ): Pick<Task<Omit<A, "results">>, "send"> {
     if (!this.options.batch) throw new TypeError(`to follow other jobs, the task '${this.name}' needs { batch: true }`);
     const parts = Array.from(inputs, (args) => part.outgoing(args, each));
+    for (const outgoing of parts) refuseMistakes(this.#app, outgoing);
     return {
       send: async (args, options = {}) => {
         const batch = (rest: JobOptions<A>) => [
-          asBatch(this.outgoing({ ...args, results: [] } as A, rest), parts, allowFailures, !options.idempotencyKey),
+          asBatch(this.outgoing({ ...args, results: [] } as A, rest), parts, allowFailures),
         ];
         return (await this.#push(options, batch))[0] ?? null;
       },
@@ -162,6 +172,9 @@ export class Task<A extends object, R = void> {
     const { name = this.name, timeZone, ...rest } = options;
     const { queue, item } = this.outgoing(args, rest);
     this.#app.demandName(`the schedule '${name}'`);
+    // A worker in another language gives the job's due time in this zone.
+    const zone = timetableOf(cron).zone ?? timeZone;
+    if (zone && zone.toUpperCase() !== "UTC") item.headers[TIME_ZONE] = zone;
     if (this.#app.schedules.some((other) => other.queue === queue && other.name === name)) {
       throw new TypeError(`the queue '${queue}' has a schedule '${name}' already: give this one another name`);
     }
@@ -202,8 +215,10 @@ export class Task<A extends object, R = void> {
    */
   async cancel(
     job: bigint | string | null | { key: string },
-    { queue = this.queue, children = true }: { queue?: string; children?: boolean } = {},
+    options: { queue?: string; children?: boolean } = {},
   ): Promise<number> {
+    checkOptions(options, ["queue", "children"]);
+    const { queue = this.queue, children = true } = options;
     const { client } = this.#app;
     const targets = await this.#targets(queue, job, (subscriber, key) => subscriber.toChange(key));
     const cancel = (target: Target) => (children ? changeFlow(client, target, "ACTION_CANCEL") : cancelOnly(client, target));
@@ -228,8 +243,10 @@ export class Task<A extends object, R = void> {
    */
   async retry(
     job: bigint | string | null | { key: string },
-    { queue = this.queue, fromStart = false }: { queue?: string; fromStart?: boolean } = {},
+    options: { queue?: string; fromStart?: boolean } = {},
   ): Promise<number> {
+    checkOptions(options, ["queue", "fromStart"]);
+    const { queue = this.queue, fromStart = false } = options;
     const { client } = this.#app;
     const targets = await this.#targets(queue, job, (subscriber, key) => subscriber.toRetry(key));
     return (await inScopes(targets, (it) => (fromStart ? changeFlow(client, it, "ACTION_RESTART") : retry(client, it))))[0];
@@ -262,21 +279,11 @@ export class Task<A extends object, R = void> {
     const stored = this.options.parse ? stripped(args, this.options.parse) : args;
     const given = Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
     const defaults = options.dueTime ? { ...this.options, delay: undefined } : this.options;
-    const item = newItem(args, { ...defaults, ...given, headers: { ...defaults.headers, ...options.headers } }, stored);
+    const all = { ...defaults, ...given, headers: { ...defaults.headers, ...options.headers } };
+    const item = newItem(args, all, stored);
     item.headers.task = this.name;
-    for (const option of ["key", "group"] as const) this.#noteTemplate(option, options[option] ?? defaults[option], args);
-    if (item.key && this.#app.isCurrent) item.keyScope = shortened(this.name);
-    const outgoing = { queue: options.queue ?? this.queue, item, unstripped: stored === args ? undefined : args };
-    return this.#app.checked(outgoing, { task: this, inJob });
-  }
-
-  /** Python fills in `{name}`, and a template literal in plain quotes looks the same. */
-  #noteTemplate(option: string, text: unknown, args: A): void {
-    if (typeof text !== "string" || !text.includes("{") || this.#noted.has(option)) return;
-    if (![...text.matchAll(/\{(?:args\.)?(\w+)[}.]/g)].some(([, name = ""]) => Object.hasOwn(args, name))) return;
-    this.#noted.add(option);
-    const why = `jobs of '${this.name}' share the ${option} '${text}', because text is no template`;
-    this.#app.logger.warn(oneLine(`${why}: give a function of the arguments`));
+    if (item.key) item.keyScope = this.#scope;
+    return this.#app.checked({ queue: options.queue ?? this.queue, item, mistake: templateIn(all, args) }, { task: this, inJob });
   }
 
   /** @internal */
@@ -289,15 +296,10 @@ export class Task<A extends object, R = void> {
     return (other.options.topics ?? []).some((pattern) => this.handles(pattern.replace(/\*$/, "")));
   }
 
-  /** For lookups by key. */
-  get #scope(): string | undefined {
-    return this.#app.isCurrent ? shortened(this.name) : undefined;
-  }
-
   /** There is none if one scope covers all its jobs. */
   #subscriber(queue: string, signal?: AbortSignal): Subscriber | undefined {
     const { topics } = this.options;
-    return this.#scope && topics?.length ? new Subscriber(this.#app.client, queue, this.name, topics, signal) : undefined;
+    return topics?.length ? new Subscriber(this.#app.client, queue, this.name, this.#scope, topics, signal) : undefined;
   }
 
   async #targets(
@@ -315,22 +317,24 @@ export class Task<A extends object, R = void> {
   #results(queue: string, signal: AbortSignal | undefined, areKept: boolean): Results {
     const keptFor = millis(this.options.keepResult ?? 0);
     const subscriber = this.#subscriber(queue, signal);
-    const scopeFor = subscriber && ((key: string) => subscriber.toRead(key, areKept));
-    return new Results(this.#app.client, queue, { signal, areKept, keptFor, keyScope: this.#scope, scopeFor });
+    const scopeFor = (key: string) => subscriber?.toRead(key, areKept) ?? this.#scope;
+    return new Results(this.#app.client, queue, { signal, areKept, keptFor, task: this.name, scopeFor });
   }
 
   async #push(options: SendOptions<A>, encode: (options: JobOptions<A>) => Outgoing[]): Promise<(bigint | null)[]> {
     const { idempotencyKey, timeout, signal, ...rest } = options;
     const parcels: Parcel[] = [];
     for (const job of encode(rest)) {
-      this.#app.hooked(job, idempotencyKey);
+      prepared(this.#app, job, idempotencyKey);
       while (!parcels.at(-1)?.add(job)) parcels.push(new Parcel());
     }
     const ids: (bigint | null)[] = [];
     try {
       for (const [part, { queue, items }] of parcels.flatMap((parcel) => parcel.batches).entries()) {
-        const request = { queue, items, request: chosenName(idempotencyKey, part) };
-        const pushed = await this.#app.client.call("Push", request, { timeout, signal }).catch(withCure(items));
+        const request = chosenName(idempotencyKey, part);
+        const pushed = await store(items, (items) =>
+          this.#app.client.call("Push", { queue, items, request }, { timeout, signal }),
+        );
         ids.push(...pushed.ids.map((id) => id || null));
       }
     } catch (error) {

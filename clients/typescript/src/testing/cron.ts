@@ -26,7 +26,8 @@ const FIELDS: Field[] = [
 /** What is wrong with it, if anything. */
 export function cronMistake({ fields: texts, interval }: Timetable): string | undefined {
   if (interval !== undefined) {
-    return interval && interval <= LONGEST_DELAY ? undefined : "needs an interval of 1 s to 366 days, such as @every 1h30m";
+    const isValid = interval && interval % 1000 === 0 && interval <= LONGEST_DELAY;
+    return isValid ? undefined : "needs an interval of whole seconds, from 1 s to 366 days, such as @every 1d12h";
   }
   if (texts.join(" ").length > 200) return "is longer than 200 bytes";
   if (texts.length !== FIELDS.length) return "needs 5 fields: minute, hour, day of month, month and day of week";

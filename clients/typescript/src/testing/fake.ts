@@ -16,7 +16,7 @@ const MOST_REFUSALS = 6;
  * Gives an app empty queues in memory, for unit tests. The real worker runs their jobs.
  *
  * It has every option of a job and every setting of a queue, and refuses the values that a cluster refuses. Its clock moves
- * only with `advance`. Its leases never end, and it checks no permissions. Rates hold jobs back only if the app has `defaults`.
+ * only with `advance`. Its leases never end, and it checks no permissions.
  */
 export class Fake {
   readonly #replica = new Replica();
@@ -55,8 +55,6 @@ export class Fake {
   async run({ throwErrors = true, queues }: { throwErrors?: boolean; queues?: string[] } = {}): Promise<void> {
     const stop = new AbortController();
     const { store } = this.#replica;
-    // The tests of an app of 0.5.0 can rely on a fake that ignores rates.
-    store.appliesRates = this.#app.isCurrent;
     const worker = new Worker(this.#app, { queues, concurrency: 1, untilEmpty: true, signal: stop.signal }, (error) => {
       const isAsked = error instanceof Retry || error instanceof Snooze || (error instanceof Stop && error.why === "cancelled");
       if (throwErrors && !isAsked) stop.abort(error);
@@ -77,13 +75,12 @@ export class Fake {
 
   /**
    * Moves the clock of the queues, for delays, retries, sleeps, rates and all that expires.
-   * If the app has `defaults`, each schedule fires at each of its times on the way, up to the last 100.
+   * Each schedule fires at each of its times on the way, up to the last 100.
    */
   advance(time: Duration): void {
-    const { isCurrent, schedules } = this.#app;
     // `run` declares them again, and throws if one is refused.
-    for (const schedule of isCurrent ? schedules : []) this.#replica.call("SetSchedule", { schedule }).catch(() => {});
-    this.#replica.advance(millis(time), isCurrent);
+    for (const schedule of this.#app.schedules) this.#replica.call("SetSchedule", { schedule }).catch(() => {});
+    this.#replica.advance(millis(time));
   }
 
   /** Gives the app its client back. */

@@ -99,7 +99,7 @@ export function changeFlow(store: Store, request: api.ChangeFlowRequest): object
         );
       for (const job of below) store.remove(job);
       Object.assign(root, { children: undefined, results: [], allowsSiblings: false, hasWaited: false });
-      root.item.saved &&= { version: root.item.saved.version, checkpoint: new Uint8Array() };
+      root.item.saved &&= { version: root.item.saved.version, checkpoint: new Uint8Array(), signals: [] };
       act(store, root, "ACTION_RETRY");
       [total.jobs, total.descendants] = [1, below.length];
     }
@@ -131,7 +131,7 @@ export function named(store: Store, { queue, id, key, keyScope }: api.GetItemReq
   return jobs;
 }
 
-function savedOf({ item }: Stored) {
-  item.saved ??= { version: 0n, checkpoint: new Uint8Array() };
-  return Object.assign(item.saved, { signals: item.saved.signals ?? [] });
+function savedOf({ item }: Stored): api.Saved {
+  item.saved ??= { version: 0n, checkpoint: new Uint8Array(), signals: [] };
+  return item.saved;
 }

@@ -17,7 +17,7 @@ export class Pace {
   readonly #burst: number;
 
   constructor(readonly rate: Rate) {
-    const { count, period, burst = 0 } = rate;
+    const { count, period, burst } = rate;
     this.#burst = burst > Math.ceil((count * 1000) / period) ? burst : 0;
   }
 

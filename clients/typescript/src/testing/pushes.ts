@@ -1,7 +1,7 @@
 import { decode } from "../client/codec.js";
 import { CallError } from "../client/errors.js";
 import type * as api from "../generated/api.js";
-import { sharesKey } from "../tasks/items.js";
+import { sharesKey, shortened } from "../tasks/items.js";
 import { matches } from "../tasks/subscriber.js";
 import { checkBatch } from "./checks.js";
 import type { Queue, Stored } from "./queue.js";
@@ -74,6 +74,7 @@ export class Pushes {
     const due = now + (fields.dueTime ? +fields.dueTime - date : Number(delay ?? 0));
     const expiry = due + Number(ttl ?? Infinity);
     item.state = "STATE_READY";
+    if (item.key) item.keyScope ||= shortened(topic || (item.headers.task ?? ""));
     if (text) item.body = new TextEncoder().encode(text);
     if (delay) item.dueTime = new Date(due);
     if (maxAge) item.removeTime = new Date(now + Number(maxAge));
@@ -108,6 +109,9 @@ export class Pushes {
     } else if (item.replace && [...waiting, ...earlier.map(({ job }) => job)].some((it) => it.item.replace)) {
       plan.replaced = waiting.filter((it) => replaces(item, it.item));
       for (const other of earlier) other.isSkipped = replaces(item, other.job.item);
+    } else if (!earlier.length && same.some((it) => acks.includes(it)) && !waiting.length && !same.some(waitsForSignal)) {
+      // A job does not hold its key against its own follow-up.
+      plan.isSkipped = false;
     } else if (earlier.length || kept.some(holds)) {
       plan.isSkipped = true;
     } else if (queue && !queue.policy.keyWindow) {

@@ -125,7 +125,7 @@ export class Queue {
   #rates(group: string): Map<string, api.Rate> {
     const { rate, maxPerHour, ratePerGroup } = this.policy;
     const rates = new Map<string, api.Rate>();
-    if (maxPerHour) rates.set("", rate ?? { count: maxPerHour, period: HOUR });
+    if (maxPerHour) rates.set("", rate ?? { count: maxPerHour, period: HOUR, burst: 0 });
     if (group && ratePerGroup) rates.set(group, ratePerGroup);
     return rates;
   }

@@ -26,10 +26,7 @@ export class Replica implements Caller {
     const execute = this.#methods[method] as ((request: unknown) => object) | undefined;
     if (!execute) throw unsupported(`call ${method}`);
     const request = copy<api.PushRequest>(CALLS[method].input, given);
-    // A repeat can come from code that does not know these fields.
-    const unknown = ["NewItem.keyScope", "NewItem.maxAge"];
-    // A signal counts once, whatever its value.
-    const compared = encode(CALLS[method].input, request, [...unknown, "SendSignalRequest.body", "SendSignalRequest.text"]);
+    const compared = encode(CALLS[method].input, identity(method, request));
     // With the same one-time name, another request is another call.
     const once = request.oneTimeName && JSON.stringify(compared);
     const name = request.request ? `${request.request.number} ${request.request.client}` : once;
@@ -54,11 +51,11 @@ export class Replica implements Caller {
 
   close(): void {}
 
-  /** Moves the clock. With `fires`, it stops at each firing of a schedule. */
-  advance(time: number, fires: boolean): void {
+  /** Moves the clock. It stops at each firing of a schedule. */
+  advance(time: number): void {
     const { store } = this;
     const end = store.now + time;
-    const schedules = fires ? [...store.queues.values()].flatMap((queue) => [...queue.schedules.values()]) : [];
+    const schedules = [...store.queues.values()].flatMap((queue) => [...queue.schedules.values()]);
     const due = schedules.flatMap((schedule) => firings(schedule, store.now, end).map((at) => ({ schedule, at })));
     for (const { schedule, at } of due.sort((one, other) => one.at - other.at)) {
       store.advance(at - store.now);
@@ -69,6 +66,7 @@ export class Replica implements Caller {
   }
 
   readonly #methods: Methods = {
+    CheckRelease: () => ({}),
     Push: ({ queue, items, mustExist }) => ({ ids: this.#commit({ pushes: [{ queue, items }], mustExist }).ids }),
     Publish: ({ topic, items }) => {
       checkName("topic", topic);
@@ -223,6 +221,15 @@ export class Replica implements Caller {
     const [children, waitingParents, waitingForSignals] = kinds.map((it) => [...jobs].filter(it).length);
     return { name, ...settings.show(), ...counts, bytes: bytesOf(jobs), children, waitingParents, waitingForSignals };
   }
+}
+
+/** What must be equal in the repeat of a request. */
+function identity(method: string, request: api.PushRequest & api.CommitRequest): object {
+  // A signal counts once, whatever its value.
+  if (method === "SendSignal") return { ...request, body: undefined, text: undefined };
+  const bare = <T extends { items?: api.NewItemInput[] }>(batch: T): T =>
+    batch.items ? { ...batch, items: batch.items.map(({ keyScope: _, maxAge: __, ...item }) => item) } : batch;
+  return request.pushes ? { ...request, pushes: request.pushes.map(bare) } : bare(request);
 }
 
 /** As if it had crossed the network. */

@@ -89,6 +89,6 @@ function valuesOf(layer: Layer) {
   if (policy.rate) policy.maxPerHour = perHour(policy.rate);
   if (!policy.rate?.count || (policy.rate.period === HOUR && !policy.rate.burst)) delete policy.rate;
   if (!policy.ratePerGroup?.count) delete policy.ratePerGroup;
-  for (const field of ["exemptWakes", "privateResults", "keepArguments"] as const) if (!policy[field]) delete policy[field];
+  for (const field of ["exemptWakes", "keepArguments"] as const) if (!policy[field]) delete policy[field];
   return { paused, leaseDuration, maxAttempts, policy };
 }

@@ -12,7 +12,6 @@ export class Store {
   readonly leased = new Map<unknown, Stored>();
   readonly cancelled = new Set<unknown>();
   lastLease = 0n;
-  appliesRates = true;
   /** Gets the lease of each running job that is cancelled or removed. */
   readonly watchers = new Set<(lease: bigint, why: "cancelled" | "lost") => void>();
   /** It moves only by `advance`. */
@@ -142,7 +141,7 @@ export class Store {
   /** A worker judges a signal's age and a wait's deadline by the real clock. */
   #byRealClock(saved: api.Saved): api.Saved {
     const real = (time?: Date) => time && new Date(+time + Date.now() - this.now);
-    const signals = saved.signals?.map((signal) => ({ ...signal, sendTime: real(signal.sendTime) }));
+    const signals = saved.signals.map((signal) => ({ ...signal, sendTime: real(signal.sendTime) }));
     return { ...saved, signals, waitFor: saved.waitFor && { ...saved.waitFor, endTime: real(saved.waitFor.endTime) } };
   }
 
@@ -273,7 +272,7 @@ export class Store {
       const isBlocked = maxLeasedPerGroup === 1 && waiting.some(holdsUp);
       if (group && (isBlocked || held >= (maxLeasedPerGroup || Infinity))) continue;
       for (const job of waiting.filter((it) => this.state(it) === "STATE_READY")) {
-        if (this.appliesRates && !queue.allows(job, this.now)) continue;
+        if (!queue.allows(job, this.now)) continue;
         const rank = [-job.item.priority, held, Number(queue.turns.get(group)), ...job.place];
         const difference = rank.map((value, at) => value - (best?.rank[at] ?? Infinity)).find(Boolean) ?? 0;
         if (difference < 0) best = { job, rank };

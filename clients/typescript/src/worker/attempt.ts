@@ -8,6 +8,7 @@ import { Job } from "../tasks/job.js";
 import { readObject, write } from "../tasks/json.js";
 import type { Registry } from "../tasks/registry.js";
 import { resultItems } from "../tasks/results.js";
+import { prepared } from "../tasks/sending.js";
 import type { AnyTask } from "../tasks/task.js";
 import { revived, wrap } from "../tasks/values.js";
 import { after, millis } from "../time.js";
@@ -148,7 +149,7 @@ export class Attempt {
   follow(encode: () => Outgoing): void {
     if (this.#hasEnded) throw new Error(`${this} has ended, so it can have no further follow-up`);
     this.#flow?.log.checkFollowUp();
-    this.#add(this.app.hooked(storable("a follow-up", encode)));
+    this.#add(prepared(this.app, storable("a follow-up", encode)));
   }
 
   /** Pauses the time limit. A stop would lose a finished step, only because the cluster is away. */
@@ -259,7 +260,9 @@ export class Attempt {
       const queues = [(this.item.source ?? this.item).queue, ...(options.batchQueues ?? [])];
       const allows = (queue = "", name?: string) =>
         queues.includes(queue) || this.app.handled().some((task) => task.name === name && task.queue === queue);
-      await this.flow.children.spawn(BATCH, { inputs: partsOf(body, allows), encode: (part) => part(), siblings: true });
+      const parts = partsOf(body, allows);
+      const revive = this.app.tasks().find(({ name }) => name === parts.task)?.options.revive;
+      await this.flow.children.spawn(BATCH, { ...parts, revive });
       args.results = await this.flow.children.join(readObject(body)?.allow_failures === true);
     }
     args = revived(args, options.revive) as typeof args;

@@ -1,6 +1,6 @@
 // What a worker stores when it starts, and keeps stored.
 
-import { ignore, is, isOutage } from "../client/errors.js";
+import { ignore, isOutage } from "../client/errors.js";
 import { DEFAULT_ATTEMPTS, declarationsOf, declareTasks, ownAttempts } from "../tasks/declared.js";
 import { oneLine } from "../tasks/items.js";
 import type { Registry } from "../tasks/registry.js";
@@ -14,8 +14,6 @@ import type { Settler } from "./settler.js";
 
 const ROUND = 10_000;
 const DECLARE_EVERY = 30_000;
-// During an upgrade, the client repeats a refused call until its timeout.
-const PROBE = 2000;
 
 export class Declarer {
   readonly #missing: Missing;
@@ -32,7 +30,7 @@ export class Declarer {
     private readonly settler: Settler,
   ) {
     this.#missing = new Missing(app);
-    this.#tasks = declares ? app.handled().filter((task) => task.failureTask || ownAttempts(app, task)) : [];
+    this.#tasks = declares ? app.handled().filter((task) => task.failureTask || ownAttempts(task)) : [];
     if (declares && app.name) this.#release = new Release(app, queues, this.#missing);
   }
 
@@ -60,7 +58,6 @@ export class Declarer {
       await tellShared(this.app);
     }
     for (const task of own) await this.#warnIfCapped(task);
-    if (this.app.isCurrent) await this.#warnIfOlder();
   }
 
   /** Goes on in the background until the signal aborts. `onChange` is told when `held` can have changed. */
@@ -111,17 +108,14 @@ export class Declarer {
   async #declareTasks(): Promise<void> {
     if (!this.#tasks.length) return;
     const { app } = this;
-    const kinds = this.#tasks.flatMap((it) => [
-      it.failureTask && "failure handlers",
-      ownAttempts(app, it) && "max attempts of tasks",
-    ]);
+    const kinds = this.#tasks.flatMap((it) => [it.failureTask && "failure handlers", ownAttempts(it) && "max attempts of tasks"]);
     const what = `the ${[...new Set(kinds)].filter(Boolean).join(" and ")}`;
     try {
       await declareTasks(app, this.#tasks, this.queues);
       if (this.#undeclared) app.logger.info(`now in force: ${what}`);
       this.#undeclared = "";
     } catch (error) {
-      if (isOutage(error) && !is(error, "UPGRADE_UNDER_WAY")) throw error;
+      if (isOutage(error)) throw error;
       const line = oneLine(`cannot declare ${what}, so jobs can die without them; trying again: ${error}`);
       if (line !== this.#undeclared) app.logger.error(line);
       this.#undeclared = line;
@@ -133,20 +127,8 @@ export class Declarer {
     const stored = (await this.app.client.call("GetQueue", { queue }).catch(ignore("NOT_FOUND")))?.queue;
     // The cluster finds a task's own limit by the job's header, and events have none.
     const canWin = (stored?.defaultAttempts ?? true) && !topics?.length;
-    const most = (canWin && Number(stored?.taskAttempts?.[name])) || (stored?.maxAttempts ?? DEFAULT_ATTEMPTS);
+    const most = (canWin && Number(stored?.taskAttempts[name])) || (stored?.maxAttempts ?? DEFAULT_ATTEMPTS);
     if (!most || most >= maxAttempts) return;
-    const cure = `raise maxAttempts of ${queue}${canWin && !this.app.isCurrent ? ', or give the app defaults: "0.6"' : ""}`;
-    this.app.logger.warn(`task ${name} gets only ${most} attempts of its ${maxAttempts}: ${cure}`);
-  }
-
-  /** No response tells the cluster's release. This call needs 0.6.0, and changes nothing, because no job has its lease. */
-  async #warnIfOlder(): Promise<void> {
-    const request = { lease: 2n ** 63n, version: 1, waitFor: { timeout: 0 } };
-    await this.app.client.call("Save", request, { timeout: PROBE }).catch((error) => {
-      if (is(error, "UNIMPLEMENTED", "UPGRADE_UNDER_WAY"))
-        this.app.logger.warn(
-          "the cluster is not yet at 0.6.0, so the tasks of a queue still share their keys: finish the upgrade",
-        );
-    });
+    this.app.logger.warn(`task ${name} gets only ${most} attempts of its ${maxAttempts}: raise maxAttempts of ${queue}`);
   }
 }

@@ -23,13 +23,11 @@ export type Report =
   | { denial: string }
   | { accepted: string }
   | { stop: bigint[]; why: "lost" | "cancelled" }
-  | { force: { isTimeout: boolean } }
   | { probe: string }
   | { noProbe: string };
 
 interface Listener {
   onStop(lease: bigint, why: "lost" | "cancelled"): void;
-  onForce(isTimeout: boolean): void;
   onOverdue(lease: bigint): void;
   onDenial(error: string): void;
   onCrash(error: Error): void;
@@ -50,15 +48,15 @@ export class Keeper {
   readonly #pulse = new Float64Array(new SharedArrayBuffer(Float64Array.BYTES_PER_ELEMENT));
   #unwatch?: () => void;
 
-  constructor(client: Client, { onStop, onForce, onOverdue, onDenial, onCrash }: Listener) {
-    // The process's flags can load instrumentation or a test runner, which the thread has no use for.
-    this.#thread = new Thread(THREAD_CODE, { eval: true, workerData: client.settings, execArgv: [] });
+  constructor(client: Client, { onStop, onOverdue, onDenial, onCrash }: Listener) {
+    // The process's flags can preload instrumentation or a test runner. A second copy could fail, as at a port that the first holds.
+    const { NODE_OPTIONS: _, ...env } = process.env;
+    this.#thread = new Thread(THREAD_CODE, { eval: true, workerData: client.settings, execArgv: [], env });
     this.#thread.on("error", (cause) => {
       onCrash(new Error("the thread that renews leases has failed", { cause }));
     });
     this.#thread.on("message", (report: Report) => {
       if ("stop" in report) for (const lease of report.stop) onStop(lease, report.why);
-      else if ("force" in report) onForce(report.force.isTimeout);
       else if ("overdue" in report) onOverdue(report.overdue);
       else if ("denial" in report) onDenial(report.denial);
       else if ("accepted" in report) client.prefer(report.accepted);
@@ -71,8 +69,8 @@ export class Keeper {
     });
   }
 
-  /** From now on, the thread ends the process if the event loop stays blocked. With a `shutdownTimeout`, it listens for signals. */
-  watch(maxBlock: number, shutdownTimeout?: number): void {
+  /** From now on, the thread ends the process if the event loop stays blocked. */
+  watch(maxBlock: number): void {
     const timer = setInterval(() => this.#beat(), PULSE_EVERY).unref();
     const unfollow = followPromises();
     this.#unwatch = () => {
@@ -80,7 +78,7 @@ export class Keeper {
       unfollow();
     };
     const isDebugged = Boolean(inspector()?.url());
-    this.#order({ watch: { pulse: this.#pulse, maxBlock, isDebugged, shutdownTimeout } });
+    this.#order({ watch: { pulse: this.#pulse, maxBlock, isDebugged } });
   }
 
   /** Returns the probe's URL. */

@@ -4,8 +4,8 @@ import { ignore } from "../client/errors.js";
 import type { Drift } from "../tasks/drift.js";
 import { oneLine } from "../tasks/items.js";
 import { readObject } from "../tasks/json.js";
+import { pages } from "../tasks/pages.js";
 import type { Registry } from "../tasks/registry.js";
-import { pages } from "../tasks/tree.js";
 import { keyOf, newNote, Register } from "./register.js";
 
 const KEPT = "its kept keys do not count: keep its queue until the keys have expired";

@@ -4,9 +4,9 @@ import { CallError, ignore } from "../client/errors.js";
 import { subscriptionsOf } from "../tasks/declared.js";
 import type { Drift } from "../tasks/drift.js";
 import { oneLine } from "../tasks/items.js";
+import { pages } from "../tasks/pages.js";
 import type { Registry } from "../tasks/registry.js";
 import { matches } from "../tasks/subscriber.js";
-import { pages } from "../tasks/tree.js";
 import { type Note, PREFIX, Register } from "./register.js";
 
 const unreadable = ignore("NOT_FOUND", "PERMISSION_DENIED");

@@ -5,8 +5,8 @@ import { ignore, is, isOutage } from "../client/errors.js";
 import { chosenName } from "../client/names.js";
 import type { Item, Schedule } from "../generated/api.js";
 import { chunks, oneLine } from "../tasks/items.js";
+import { pages } from "../tasks/pages.js";
 import type { Registry } from "../tasks/registry.js";
-import { pages } from "../tasks/tree.js";
 import { DAY } from "../time.js";
 import { type Note, newNote, type Register } from "./register.js";
 
@@ -79,7 +79,7 @@ export class Orphans {
     if (!item || saved) return false;
     // As at a firing, the key that an earlier one has kept must not skip it.
     const kept = { queue, key: item.key, keyScope: item.keyScope };
-    if (item.key) await client.call("FreeKey", kept).catch(ignore("PERMISSION_DENIED", "UNIMPLEMENTED"));
+    if (item.key) await client.call("FreeKey", kept).catch(ignore("PERMISSION_DENIED"));
     // All workers of the release do this, and the name makes it count once.
     const request = chosenName(`firing/${queue}/${successor}/${Number(dueTime)}`);
     try {

@@ -2,10 +2,11 @@
 
 import { inspect, types } from "node:util";
 import type { ReleaseRequest } from "../generated/api.js";
-import { causes, Misfit, nextOffer, Reject, Retry, Snooze, Wait } from "../tasks/endings.js";
+import { OTHER_CODE } from "../tasks/checkpoint.js";
+import { causes, Misfit, Mistake, nextOffer, Reject, Retry, Snooze, Wait } from "../tasks/endings.js";
 import { cut, oneLine } from "../tasks/items.js";
 import type { Logger } from "../tasks/registry.js";
-import { LONGEST_DELAY } from "../time.js";
+import { LONGEST_DELAY, MINUTE } from "../time.js";
 import { type Attempt, Stop } from "./attempt.js";
 
 // In bytes. With the separators they fit into a job's last error.
@@ -22,6 +23,11 @@ export function judge(attempt: Attempt, thrown: unknown, logger: Logger): Releas
   const delay = thrown instanceof Retry || thrown instanceof Snooze ? thrown.delay : undefined;
   if (delay && delay > LONGEST_DELAY)
     return judge(attempt, new Reject("a job can wait for up to 366 days", { cause: thrown }), logger);
+  if (thrown instanceof Mistake && !attempt.isSingle) {
+    // Each offer repeats what the function has done before that send, so they are rare.
+    const options = { lead: OTHER_CODE, delay: nextOffer(item) ? 10 * MINUTE : 0 };
+    return judge(attempt, new Misfit(thrown.message, options), logger);
+  }
   if (thrown instanceof Wait) {
     log("info", "leaves before its next step, because its worker stops");
     // It would otherwise wait for a second delivery of its rate.
@@ -74,7 +80,7 @@ export function judge(attempt: Attempt, thrown: unknown, logger: Logger): Releas
 export function isFault(thrown: unknown): boolean {
   return thrown instanceof Stop
     ? thrown.why === "limit"
-    : ![Retry, Snooze, Reject, Misfit, Wait].some((kind) => thrown instanceof kind);
+    : ![Retry, Snooze, Reject, Misfit, Mistake, Wait].some((kind) => thrown instanceof kind);
 }
 
 /** The error, its causes, and its place in the user's code. A long message pushes none of these out. */

@@ -14,9 +14,9 @@ import type { Item, NewItemInput } from "../generated/api.js";
 import { DEFAULT_ATTEMPTS } from "../tasks/declared.js";
 import { chunks, MAX_JOBS, oneLine, shortened } from "../tasks/items.js";
 import { readObject } from "../tasks/json.js";
+import { pages } from "../tasks/pages.js";
 import type { Registry } from "../tasks/registry.js";
 import { camelCase, declaredValues, isDuration, requestOf, snakeCase, storedValues } from "../tasks/settings.js";
-import { pages } from "../tasks/tree.js";
 import { DAY } from "../time.js";
 
 export const PREFIX = "ftqueue.releases.";

@@ -24,7 +24,7 @@ const SILENCE = MINUTE;
 // Further workers share notes, so that a round costs the same with any number of workers.
 const WORKER_NOTES = 64;
 const REMEMBERED = 100;
-// Begins the id of a release. The ids of 0.5.0 name no language, and have no dash.
+// Begins the id of a release. A stored id without a dash names no language.
 const LANGUAGE = "ts-";
 
 type Names = Pick<Note, "schedules" | "patterns">;
@@ -82,11 +82,11 @@ export class Release {
     try {
       await this.#apply(await this.#announce());
     } catch (error) {
-      const isFinal = is(error, "PERMISSION_DENIED", "UNIMPLEMENTED");
+      const isFinal = is(error, "PERMISSION_DENIED");
       if (!isFinal && !is(error, "CLOCKS_DIFFER") && (!is(error, "RESOURCE_EXHAUSTED") || isOutage(error))) throw error;
       [this.#isAlone, this.#reason] = [isFinal, (error as CallError).reason];
       await this.missing.declare(this.#declarations);
-      const cure = is(error, "PERMISSION_DENIED") ? "; give the worker push, work, read and manage on it" : "";
+      const cure = isFinal ? "; give the worker push, work, read and manage on it" : "";
       const line = `a deploy can leave old schedules and settings behind: cannot use ${this.#register.queue}: ${error}${cure}`;
       this.app.logger[this.#declarations.length ? "warn" : "info"](oneLine(line));
     }
@@ -138,7 +138,7 @@ export class Release {
     const held = this.#held(claims, workers, notes.stored);
     const same = notes.release.filter(({ code }) => code === this.#code).map(({ release }) => release);
     const strangers = workers.filter(({ release }) => !same.includes(release));
-    this.#shared = servedBy(strangers, claims);
+    this.#shared = strangers.flatMap(({ queues }) => queues);
     for (const queue of this.#claims) if (newest.get(queue) === this.#id) await this.#settle(queue, notes);
     const byQueue = Map.groupBy(notes.stored, ({ queue }) => queue);
     const due: string[] = [];
@@ -179,7 +179,7 @@ export class Release {
    * such a release may only be restarting. So they stay until the queues of this code's tasks have workers again.
    */
   #held(claims: Map<string, string[]>, workers: Note[], stored: Note[]): Held {
-    const served = new Set([...this.worksOn, ...servedBy(workers, claims)]);
+    const served = new Set([...this.worksOn, ...workers.flatMap(({ queues }) => queues)]);
     const isShort = this.app.handled().some(({ queue }) => !served.has(queue));
     const ranks = [...claims.keys()];
     const newer = stored.filter((it) => isShort && ranks.indexOf(it.release) > ranks.indexOf(this.#id));
@@ -315,11 +315,6 @@ export class Release {
     }
     return [...others, ...outdated];
   }
-}
-
-function servedBy(workers: Note[], claims: Map<string, string[]>): string[] {
-  // The worker note of an older library names no queues.
-  return workers.flatMap(({ queues, release }) => (queues.length ? queues : (claims.get(release) ?? [])));
 }
 
 function patternsIn(notes: Note[]): string[] {

@@ -27,7 +27,7 @@ export async function findRenames(app: Registry): Promise<Drift[]> {
 
 /** Warns, and notes the tasks. A worker gives `worksOn`. Without it, these warnings are the last. It throws no `CallError`. */
 export async function noteRenames(app: Registry, worksOn?: readonly string[]): Promise<void> {
-  for (const [queue, { keepKeys, keyWindow }] of app.isCurrent && !app.name ? app.settings : []) {
+  for (const [queue, { keepKeys, keyWindow }] of app.name ? [] : app.settings) {
     const line = `${queue} keeps keys, and a renamed task would lose them unnoticed: give the app a name`;
     if (millis(keepKeys ?? 0) || millis(keyWindow ?? 0)) app.logger.warn(oneLine(line));
   }
@@ -54,7 +54,7 @@ function refused(error: unknown): undefined {
 
 /** Only a name tells the app's earlier tasks from those of another app. */
 function queuesOf(app: Registry, worksOn: readonly string[]): Set<string> {
-  return new Set(app.isCurrent && app.name ? [...worksOn, ...app.handled().map(({ queue }) => queue)] : []);
+  return new Set(app.name ? [...worksOn, ...app.handled().map(({ queue }) => queue)] : []);
 }
 
 async function survey(app: Registry, name: string) {

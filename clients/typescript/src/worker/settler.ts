@@ -9,9 +9,6 @@ import { type Attempt, Stop } from "./attempt.js";
 
 const PAUSE = 500;
 const WARN_EVERY = 10_000;
-const OWN_KEY =
-  "its follow-up with its own key was skipped. With keepKeys or keyWindow a job cannot send itself again: " +
-  "snooze it, or give the follow-up another key";
 
 /** A finished job that shares a call with others. It is told whether that call has acked it. */
 interface Done {
@@ -29,7 +26,6 @@ export class Settler {
   readonly #kept = new Map<string, { maxAge: number; until: number }>();
   #timer?: NodeJS.Timeout;
   #warned = -Infinity;
-  #hasToldOfKey = false;
 
   constructor(
     private readonly app: Registry,
@@ -126,16 +122,6 @@ export class Settler {
     return this.persist(() => this.app.client.call("Commit", request));
   }
 
-  #checkOwnKey(attempt: Attempt, { ids }: CommitResponse): void {
-    const { item, followUps } = attempt;
-    const sent = followUps.batches.flatMap(({ queue, items = [] }) => (queue ? items.map((it) => ({ ...it, queue })) : []));
-    // A debounced follow-up gives way to a later send.
-    const skipped = sent.filter((it, at) => !ids[at] && !it.replace);
-    if (this.#hasToldOfKey || !skipped.some(({ queue, key }) => queue === item.queue && key === item.key)) return;
-    this.#hasToldOfKey = true;
-    this.app.logger.warn(oneLine(`${attempt}: ${OWN_KEY}`));
-  }
-
   async #commit(attempt: Attempt): Promise<void> {
     const maxAge = millis(attempt.task?.options.keepResult ?? 0);
     try {
@@ -144,7 +130,7 @@ export class Settler {
         const exceedLimits = this.draining.aborted || undefined;
         try {
           await this.persist(() => this.keepResults(attempt.item.queue, maxAge));
-          return this.#checkOwnKey(attempt, await this.#send([attempt], exceedLimits));
+          return void (await this.#send([attempt], exceedLimits));
         } catch (error) {
           if (is(error, "LEASE_LOST"))
             return this.app.logger.warn(oneLine(`${attempt} is done, but its lease was gone: it may run again`));

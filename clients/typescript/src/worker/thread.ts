@@ -5,11 +5,9 @@ import { Client } from "../client/client.js";
 import { isDenial, isWorkerOutage, lacksPlace } from "../client/errors.js";
 import type { ReceiveRequest, ReceiveResponse } from "../generated/api.js";
 import { chunks, MAX_JOBS } from "../tasks/items.js";
-import { after, sleep, within } from "../time.js";
+import { sleep, within } from "../time.js";
 import { serveHealth } from "./health.js";
 import type { Condition, Order, Report } from "./keeper.js";
-import { now } from "./marks.js";
-import { onOtherThread, onSignals } from "./signals.js";
 import { type Watch, Watchdog } from "./watchdog.js";
 
 const TICK = 100;
@@ -123,21 +121,7 @@ function reportOverdue(): void {
   }
 }
 
-/** The main thread gets the same signals, but only after a block. It could then neither time them nor tell two from an echo. */
-function watchSignals(shutdownTimeout: number): void {
-  const force = (isTimeout: boolean) => {
-    watchdog.stopAt = Math.min(watchdog.stopAt, now());
-    report({ force: { isTimeout } });
-  };
-  const first = () => {
-    condition.isStopping = true;
-    if (shutdownTimeout < Infinity) after(shutdownTimeout, () => force(true));
-  };
-  onSignals(first, () => force(false), onOtherThread);
-}
-
 async function keepWatching(watch: Watch): Promise<void> {
-  if (watch.shutdownTimeout !== undefined) watchSignals(watch.shutdownTimeout);
   const finding = await watchdog.watch(watch);
   // Otherwise a Receive would get the released jobs again, and cost them an attempt.
   isEnding = true;
@@ -148,7 +132,7 @@ async function keepWatching(watch: Watch): Promise<void> {
 async function keepChecking(): Promise<void> {
   for (; ; await sleep(CHECK_EVERY)) {
     await inParts([...held.keys()], async (leases) => {
-      const { cancelled, lost = [] } = await heard(client.call("CheckLeases", { leases }));
+      const { cancelled, lost } = await heard(client.call("CheckLeases", { leases }));
       stop(cancelled, "cancelled");
       stop(lost, "lost");
     });

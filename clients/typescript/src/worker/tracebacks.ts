@@ -1,6 +1,5 @@
 // Sends the tracebacks of failed attempts to the job history. It is best effort, so it drops what it cannot send.
 
-import { is } from "../client/errors.js";
 import { sha256 } from "../client/names.js";
 import type { Item, TracebackInput } from "../generated/api.js";
 import { cut } from "../tasks/items.js";
@@ -29,13 +28,11 @@ export class Tracebacks {
   readonly #flushing = new AbortController();
   readonly #ended = new AbortController();
   #sending?: Promise<void>;
-  /** An older cluster is left alone for a while: each of its refusals costs a connection. */
-  #restsUntil = 0;
 
   constructor(private readonly app: Registry) {}
 
   add({ queue, lease }: Item, whole: string): void {
-    if (performance.now() < this.#restsUntil || this.#ended.signal.aborted) return;
+    if (this.#ended.signal.aborted) return;
     const text = abridged(whole);
     const texts = this.#waiting.get(queue) ?? new Map<string, bigint[]>();
     const leases = texts.get(text) ?? [];
@@ -67,11 +64,8 @@ export class Tracebacks {
 
   async #send(queue: string): Promise<void> {
     const [began, taken] = [performance.now(), this.#take(queue)];
-    if (began < this.#restsUntil) return;
     const request = { queue, tracebacks: [...taken.values()] };
-    const response = await this.app.client.call("AddTracebacks", request, { signal: this.#ended.signal }).catch((error) => {
-      if (is(error, "UNIMPLEMENTED", "UPGRADE_UNDER_WAY")) this.#restsUntil = performance.now() + MINUTE;
-    });
+    const response = await this.app.client.call("AddTracebacks", request, { signal: this.#ended.signal }).catch(() => {});
     for (const [name, { text }] of taken) {
       if (text || !response?.sequence) this.#sent.delete(name);
       if (text && response?.sequence) this.#sent.set(name, began);

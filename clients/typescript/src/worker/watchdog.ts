@@ -38,8 +38,6 @@ export interface Watch {
   maxBlock: number;
   /** A debugger's breakpoint blocks the event loop too. */
   isDebugged: boolean;
-  /** Set if the worker listens for signals itself. */
-  shutdownTimeout?: number;
 }
 
 interface Watched {

@@ -148,7 +148,6 @@ export class Worker {
     if (!(app.client instanceof Client)) return;
     this.#keeper = new Keeper(app.client, {
       onStop: (lease, why) => this.stopJob(lease, why),
-      onForce: (isTimeout) => this.#force(isTimeout),
       onOverdue: (lease) => {
         const attempt = this.#held.get(lease);
         // It goes on, because no lease ends while the whole cluster is down.
@@ -271,7 +270,7 @@ export class Worker {
 
   async #work(): Promise<void> {
     const { acks, blocked } = this.#settler;
-    this.#keeper?.watch(this.#maxBlock, this.options.signal ? undefined : this.#shutdownTimeout);
+    this.#keeper?.watch(this.#maxBlock);
     if (this.#keeper && this.options.health)
       this.app.logger.info(`health probe at ${await this.#keeper.serveHealth(this.options.health)}`);
     const noteOutage = (error: unknown) => {

@@ -4,7 +4,7 @@ import { appendFileSync, existsSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { App, Reject, Retry, Snooze, WaitTimeout } from "../../../../clients/typescript/dist/index.js";
 
-const app = new App({ queue: "jobs", name: process.env.APP, defaults: process.env.DEFAULTS });
+const app = new App({ queue: "jobs", name: process.env.APP });
 const tasks = {};
 const setting = (name) => process.env[name] && `${process.env[name]}s`;
 const note = (what, job) => appendFileSync("notes", `${what} ${job.id} ${job.attempt}\n`);

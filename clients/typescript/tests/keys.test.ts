@@ -1,20 +1,19 @@
-// The defaults of 0.6, and what else that release brings to tasks. released.test.ts has old and new code side by side.
+// Keys and their scopes, dead letters, max attempts, declarations and skipped children.
 
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { App, type AppOptions, CallError, type Job, Outbox, Reject, Retry } from "ftqueue";
+import { App, CallError, type Job, Outbox, Reject, Retry } from "ftqueue";
 import { Fake } from "ftqueue/testing";
-import { bothWays, newApp, olderReplica, startCluster, until } from "./support.ts";
+import { shortened } from "../dist/tasks/items.js";
+import { bothWays, newApp, startCluster, until } from "./support.ts";
 
 const cluster = await startCluster(1);
-const options = { ...cluster.options, defaults: "0.6" } as const;
+const { options } = cluster;
 const onBoth = bothWays(options);
 const [KEPT, SEVEN, NOW] = [{ keepResult: "1h", key: "7" }, { key: "7" }, { timeout: 0 }] as const;
 
-test("the switch takes a known value, and needs a name for schedules and subscriptions", () => {
-  assert.throws(() => new App({ defaults: "0.7" as "0.6" }), /can only be the text "0.6"/);
-  const app = new App({ defaults: "0.6" });
+test("schedules and subscriptions need a name", () => {
+  const app = new App();
   assert.throws(() => app.task("report").schedule("@daily", {}), /schedule 'report' .* name the app/);
   assert.throws(() => app.task("book", { topics: ["paid"] }), /subscription of 'book' .* name the app/);
 });
@@ -147,16 +146,49 @@ onBoth("follow-ups, children, batches, schedules and events have scopes", async 
   assert.equal((await handler.status(SEVEN)).state, "ready");
 });
 
-test("a row of the outbox has its scope only with the switch", async () => {
-  for (const defaults of [undefined, "0.6"] as const) {
-    const app = new App({ defaults });
-    const rows: string[][] = [];
-    const query = async (_: string, [json = ""]: string[]) => rows.push(...JSON.parse(json));
-    await new Outbox(app).send(query, app.task("mail"), {}, SEVEN);
-    await new Outbox(app).publish(query, "paid", {}, SEVEN);
-    const ends = rows.map(([, item = ""]) => atob(item).split("\x3a\x017").at(-1));
-    assert.deepEqual(ends, defaults ? ["\x5a\x04mail", "\x5a\x04paid"] : ["", ""]);
-  }
+test("a row of the outbox has its scope", async () => {
+  const app = new App();
+  const rows: string[][] = [];
+  const query = async (_: string, [json = ""]: string[]) => rows.push(...JSON.parse(json));
+  await new Outbox(app).send(query, app.task("mail"), {}, SEVEN);
+  await new Outbox(app).publish(query, "paid", {}, SEVEN);
+  const ends = rows.map(([, item = ""]) => atob(item).split("\x3a\x017").at(-1));
+  assert.deepEqual(ends, ["\x5a\x04mail", "\x5a\x04paid"]);
+});
+
+onBoth("a job that names no scope gets its topic or its task", async (app) => {
+  const [{ client }, { queue }, long] = [app, app.task("none"), "x".repeat(120)];
+  await client.call("Subscribe", { subscription: { queue, pattern: queue } });
+  const items = ["charge", "receipt", "charge", long].map((task) => ({ key: "7", headers: { task } }));
+  for (const item of items) await client.call("Push", { queue, items: [item] });
+  await client.call("Publish", { topic: queue, items: [{ key: "7" }] });
+  const scopes = (await client.call("ListItems", { queue })).items.map((it) => it.keyScope);
+  assert.deepEqual(scopes, ["charge", "receipt", shortened(long), queue]);
+});
+
+for (const setting of ["keepKeys", "keyWindow"]) {
+  onBoth(`with ${setting}, a job's key skips other sends, but not its own follow-up`, async (app, run) => {
+    const rounds: number[] = [];
+    const poll = app.task<{ round: number }>("poll", SEVEN);
+    poll.handle(({ round }, job) => void (rounds.push(round) < 3 && job.followUp(poll, { round: round + 1 })));
+    app.queue(poll.queue, { [setting]: "1h" });
+    await app.declare();
+    await poll.send({ round: 0 });
+    await run();
+    assert.deepEqual([rounds, await poll.send({ round: 0 })], [[0, 1, 2], null]);
+  });
+}
+
+onBoth("tasks that name one scope share their keys, also in a batch", async (app, run) => {
+  const shared = { ...KEPT, keyScope: "notice" };
+  const [mail, sms] = [app.task("mail", () => "mailed", shared), app.task("sms", () => "texted", shared)];
+  app.queue(mail.queue, { keepKeys: "1h" });
+  assert.deepEqual([await mail.send({}), await sms.send({}), await app.task("bill", () => {}, KEPT).send({})], [1n, null, 2n]);
+  const last = app.task("last", ({ results }: { results: unknown[] }) => results, { batch: true, keepResult: "1h" });
+  const id = await last.after(sms, [{}], { allowFailures: true }).send({});
+  await run();
+  assert.deepEqual([await sms.result(SEVEN, NOW), await last.result(id, NOW)], ["mailed", [null]]);
+  assert.throws(() => app.task("all", { keyScope: "" }), /name one scope on the tasks that share keys/);
 });
 
 onBoth("a task gets its 25 attempts, unless somebody has set a limit", async (app, run, log) => {
@@ -172,15 +204,8 @@ onBoth("a task gets its 25 attempts, unless somebody has set a limit", async (ap
   assert(log.includes(`task task gets only 2 attempts of its 25: raise maxAttempts of ${task.queue}`));
 });
 
-test("without the switch, the warning of too few attempts names it", async () => {
-  const { app, log } = newApp();
-  app.task("task", () => {}, { maxAttempts: 25 });
-  await new Fake(app).run();
-  assert.match(log.join(), /only 20 attempts of its 25: .* give the app defaults: "0.6"/);
-});
-
 test("a handler of events is told how to get its attempts", async () => {
-  const { app, log } = newApp({ defaults: "0.6", name: "shop" });
+  const { app, log } = newApp();
   app.task("audit", () => {}, { topics: ["order.*"], maxAttempts: 25 });
   await new Fake(app).run();
   assert.match(log.join(), /task audit gets only 20 attempts of its 25: raise maxAttempts of/);
@@ -209,15 +234,15 @@ for (const [children, hasLetters] of [
     const place = hasLetters ? `${queue}.dead` : queue;
     if (hasLetters) app.queue(queue, { deadQueue: place });
     const check = ({ ok }: { ok?: boolean }) => assert.ok(ok);
-    const charge = app.task("charge", check, { ...SEVEN, maxAttempts: 1, topics: [`${queue}.*`] });
+    const charge = app.task("charge", check, { maxAttempts: 1, topics: [`${queue}.*`] });
     const refund = app.task("refund", check, { ...SEVEN, maxAttempts: 1 });
     const after = <T>(sent: Promise<T>) => sent.finally(run);
-    const first = await after(charge.send({}));
-    await after(charge.send({}));
+    const first = await after(charge.send({}, SEVEN));
+    await after(charge.send({}, SEVEN));
     await app.publish(`${queue}.paid`, {}, SEVEN);
     await app.client.call("SetQueue", { queue, maxAttempts: 1 });
     for (const ok of [false, true]) await after(refund.send({ ok }));
-    await charge.send({});
+    await charge.send({}, SEVEN);
     const counts = [];
     for (const job of [first, first, SEVEN, SEVEN]) counts.push(await charge.cancel(job, { children }));
     assert.deepEqual(counts, [1, 0, 3, 0]);
@@ -263,58 +288,6 @@ test("a result stays for its own task's time", async () => {
   assert.equal(await long.result(ids[1]), 2);
 });
 
-test("on a replica of 0.5.0, the worker warns once and works, and keys stay shared", async ({ mock }) => {
-  const { app, log } = newApp({ ...options, endpoints: await olderReplica(cluster.endpoints) });
-  const child = app.task("child", () => 1, KEPT);
-  const parent = app.task("parent", (_, job) => job.fold("sum", child, [{}], 1, (sum, n) => sum + n), { ...KEPT, key: "8" });
-  await app.task("fails", () => assert.fail("no"), { maxAttempts: 1 }).send({});
-  parent.schedule("@yearly", {});
-  // So many at once share their requests.
-  const ids = await Promise.all(Array.from({ length: 200 }, () => parent.send({})));
-  assert.deepEqual([ids.filter(Boolean).length, await child.send({}, { key: "8" })], [1, null]);
-  await app.run({ untilEmpty: true });
-  assert.equal(await parent.result({ key: "8" }, NOW), 2);
-  assert.equal(log.filter((line) => /not yet at 0.6.0.*finish the upgrade/.test(line)).length, 1);
-  assert.doesNotMatch(log.join(), /too old/);
-  const later = Date.now() + 3_600_001;
-  mock.method(Date, "now", () => later);
-  await assert.rejects(parent.result({ key: "8" }, NOW), { name: "NoResult" });
-});
-
-test("while the upgrade is held, jobs run, and no refused call is repeated until its timeout", async () => {
-  const { app, log } = newApp({ ...options, ...(await startCluster(1, { held: true })).options });
-  const began = performance.now();
-  const child = app.task("child", () => 1, { maxAttempts: 50, onFailure: () => {} });
-  const parent = app.task("parent", (_, job) => job.fold("sum", child, [{}], 1, (sum, n) => sum + n), KEPT);
-  const nap = app.task("nap", (_, job) => job.sleep("1s"));
-  parent.schedule("@yearly", {});
-  await parent.send({});
-  const napping = await nap.send({});
-  await app.task("fails", () => assert.fail("no"), { maxAttempts: 1 }).send({});
-  await app.run({ untilEmpty: true });
-  assert.equal(await parent.result(SEVEN, NOW), 2);
-  const { item } = await app.client.call("GetItem", { queue: nap.queue, id: napping ?? 0 });
-  assert.match(item?.lastError ?? "", /finish the upgrade/);
-  assert.match(log.join(), /cannot declare the failure handlers.*the upgrade is held/);
-  assert(performance.now() - began < 60_000);
-});
-
-onBoth("on a current cluster, the worker does not warn of its release", async (app, run, log) => {
-  app.task("task", () => {});
-  await run();
-  assert.doesNotMatch(log.join(), /0\.6\.0/);
-});
-
-test("the client knows each harmless field that 0.5.0 lacks", () => {
-  const read = (path: string) => readFileSync(new URL(path, import.meta.url), "utf8");
-  const isNew = /(\w+) = \d+ \[\s+\(since\) = "0\.6\.0",\s+\(if_unknown\) = IF_UNKNOWN_HARMLESS/g;
-  const messages = read("../../../proto/ftqueue/v1/queues.proto").matchAll(/^message (\w+) \{(.*?)^\}/gms);
-  const fields = [...messages].flatMap(([, name, body = ""]) =>
-    Array.from(body.matchAll(isNew), ([, field = ""]) => `${name}.${field.replace(/_(.)/g, (_, it) => it.toUpperCase())}`),
-  );
-  assert.deepEqual(read("../src/client/older.ts").match(/(?<=^ {2}")[\w.]+/gm), fields.sort());
-});
-
 onBoth("a declaration leaves an override alone, and says so", async (app, run, log) => {
   const { queue } = app.task("task", () => {});
   app.queue(queue, { rate: { count: 500, period: "1d", burst: 50 }, lease: "30s" });
@@ -331,13 +304,15 @@ onBoth("a declaration leaves an override alone, and says so", async (app, run, l
 });
 
 onBoth("drift names each difference, and changes nothing", async (app) => {
-  const task = app.task("task", () => {}, { ...KEPT, topics: ["drift.*"], onFailure: () => {}, maxAttempts: 25 });
+  const task = app.task("task", () => {}, { ...KEPT, onFailure: () => {}, maxAttempts: 25 });
+  app.task("subscriber", () => {}, { topics: ["drift.*"] });
   const { queue } = task;
   app.queue(queue, { retryDelay: 1500, maxItems: 9, maxPerHour: 7, exemptWakes: false });
   task.schedule("CRON_TZ=asia/tokyo 5/20 3 ? jan *", { at: new Date(0) }, { ttl: 1500 });
-  task.schedule("@every 9000m", {}, { name: "rare", timeZone: "Europe/Berlin" });
+  task.schedule("@every 1 Week 1.5d", {}, { name: "spelt" });
+  task.schedule("@every 300d", {}, { name: "rare", timeZone: "Europe/Berlin" });
   const drift = async () => (await app.drift()).map(({ message }) => message.replace(`${queue}: `, ""));
-  assert.equal((await drift()).length, 7);
+  assert.equal((await drift()).length, 8);
   await assert.rejects(app.client.call("GetQueue", { queue }), { code: "NOT_FOUND" });
   await app.declare();
   assert.deepEqual(await drift(), []);
@@ -355,8 +330,8 @@ onBoth("drift names each difference, and changes nothing", async (app) => {
 
 test("a renamed cron task fires, although an old job holds its key", async () => {
   const { app, queue, log } = newApp(cluster.options);
-  await app.client.call("Push", { queue, items: [{ key: "7", headers: { task: "old" }, delay: "1h" }] });
-  const task = app.task("new", SEVEN);
+  await app.client.call("Push", { queue, items: [{ key: "7", keyScope: "cron", headers: { task: "old" }, delay: "1h" }] });
+  const task = app.task("new", { ...SEVEN, keyScope: "cron" });
   task.schedule("@every 1s", {});
   await app.declare();
   await until("it fires", async () => (await app.client.call("GetQueue", { queue })).queue.ready);
@@ -366,35 +341,25 @@ test("a renamed cron task fires, although an old job holds its key", async () =>
   assert.equal((await app.client.call("ListSchedules", { queue })).schedules[0]?.item?.key, "7");
 });
 
-/** A flow with two joins. Each has one child that is skipped for its key. */
-function twins(queue: string, defaults: AppOptions["defaults"], allowFailures: boolean) {
-  const { app } = newApp({ ...cluster.options, queue, defaults });
-  const child = app.task("child", () => 1, { key: "same" });
-  const flow = async (_: object, job: Job) => {
-    const seen = [];
-    for (const name of ["first", "second"]) {
-      await job.spawn(name, child, [{}, {}]);
-      const joined = await job.join(child, { allowFailures });
-      seen.push([allowFailures ? joined : [joined[0], null], joined.failed, joined.skipped]);
-      await job.waitFor(name);
-    }
-    return [...seen, await job.fold("sum", child, [{}, {}], 0, (sum, n) => sum + n, { allowFailures: true })];
-  };
-  return { app, parent: app.task("parent", flow, { keepResult: "1h" }), run: () => app.run({ untilEmpty: true }) };
+for (const allowFailures of [false, true]) {
+  onBoth(`a skipped child is no failure of its join (allowFailures: ${allowFailures})`, async (app, run) => {
+    const child = app.task("child", () => 1, { key: "same" });
+    const flow = async (_: object, job: Job) => {
+      const seen = [];
+      for (const name of ["first", "second"]) {
+        await job.spawn(name, child, [{}, {}]);
+        const joined = await job.join(child, { allowFailures });
+        seen.push([allowFailures ? joined : [joined[0], null], joined.failed, joined.skipped]);
+      }
+      return [...seen, await job.fold("sum", child, [{}, {}], 0, (sum, n) => sum + n, { allowFailures: true })];
+    };
+    const parent = app.task("parent", flow, { keepResult: "1h" });
+    const id = await parent.send({});
+    await run();
+    const gap = [[1, null], 0, 1];
+    assert.deepEqual(await parent.result(id, NOW), [gap, gap, 1]);
+  });
 }
-
-const gap = (failed: number) => [[1, null], failed, 1];
-
-test("a skipped child fails its join until the switch is on", async () => {
-  const [old, next] = [twins("skips", undefined, false), twins("skips", "0.6", false)];
-  const id = await old.parent.send({});
-  for (const name of ["first", "second"]) await old.parent.signal(id, name, null);
-  await old.run();
-  await assert.rejects(old.parent.result(id, NOW), /1 of its children failed: 0 dead, 0 removed, 1 skipped.*defaults: "0.6"/);
-  await next.parent.retry(id);
-  await next.run();
-  assert.deepEqual(await next.parent.result(id, NOW), [gap(0), gap(0), 1]);
-});
 
 onBoth("a flow that reads the result of a skipped child is dead at once", async (app, run) => {
   const child = app.task("child", (_: { n: number }) => 1, { key: ({ n }) => `${n}` });
@@ -428,18 +393,3 @@ onBoth("a skipped child is only logged if nothing reads its result", async (app,
   assert.deepEqual(await parent.result(id, NOW), [3, [], 1]);
   assert.deepEqual(log.join().match(/(?<=goes on without )\d/g), ["2", "1", "1"]);
 });
-
-for (const [first, second] of [[undefined, "0.6"] as const, ["0.6", undefined] as const]) {
-  test(`a join keeps its verdict on skipped children when the switch is turned ${second ? "on" : "off"}`, async () => {
-    const queue = `skips-${second}`;
-    const [old, next] = [twins(queue, first, true), twins(queue, second, true)];
-    const id = await old.parent.send({});
-    await old.run();
-    // A worker of 0.5.0 needs a `failed` that covers each gap.
-    const { item } = await old.app.client.call("GetItem", { queue, id: id ?? 0n });
-    assert.equal(JSON.parse(new TextDecoder().decode(item.saved?.checkpoint)).log[1].failed, 1);
-    for (const name of ["first", "second"]) await old.parent.signal(id, name, null);
-    await next.run();
-    assert.deepEqual(await next.parent.result(id, NOW), [gap(first ? 0 : 1), gap(second ? 0 : 1), 1]);
-  });
-}
