@@ -3,15 +3,12 @@ package ftqueue
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"regexp"
 	"strings"
 	"time"
-
-	"ftqueue/api"
 )
 
 // errFutile is the cause of refusing a job that the cluster would accept, and then lose.
@@ -83,22 +80,4 @@ func (c *Client) checkAge(job NewJob) error {
 		}
 	}
 	return nil
-}
-
-// checkOwnKey refuses a follow-up that this job's own kept key would skip. Only the cluster knows whether it keeps that key.
-func (j *Job) checkOwnKey(ctx context.Context, next *NewJob) error {
-	if next.Key == "" || next.Key != j.Key || next.Queue != j.Queue || next.Topic != "" || (next.Replace && j.Replace) {
-		return nil
-	}
-	key, err := call(ctx, j.worker, j.Client().API.GetKey, api.GetKeyRequest{Queue: j.Queue, Key: next.Key, KeyScope: next.KeyScope})
-	if err != nil || key.Holder != j.ID {
-		return err
-	}
-	// A job that was stored without a scope holds the key of other tasks too. Its kept key skips their duplicates anyway.
-	if j.KeyScope == "" && next.KeyScope != j.handler.byKey(j.Key).scope() {
-		next.Key, next.KeyScope, next.Replace = "", "", false
-		return nil
-	}
-	return futile("its follow-up with its own key would be skipped, because the queue has KeepKeys or KeyWindow: " +
-		"snooze the job, or give the follow-up another key")
 }

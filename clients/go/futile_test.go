@@ -63,25 +63,16 @@ func TestAFollowUpWithItsOwnKeptKeyEndsNoChain(t *testing.T) {
 			onBoth(t, func(s *site) {
 				s.set(api.SetQueueRequest{Policy: &policy})
 				var poll task
-				isMended, last := false, 0
+				last := 0
 				poll = s.task("poll", func(ctx context.Context, job *ftqueue.Job, n int) (int, error) {
-					key := job.Key
-					if isMended {
-						key += "+"
-					}
 					if last = n; n < 2 {
-						job.Then(ctx, poll.With(number{n + 1}, ftqueue.Key(key)))
+						job.Then(ctx, poll.With(number{n + 1}, ftqueue.Key(job.Key)))
 					}
 					return 0, nil
 				})
-				id := s.send(poll, 0, seven)
-				if s.drain(); name != "plain" {
-					s.isOffered(id, "give the follow-up another key")
-					isMended = true
-					s.retryNow(id)
-					s.drain()
-				}
-				s.equal(last, 2)
+				s.send(poll, 0, seven)
+				s.drain()
+				s.equal([]any{last, s.send(poll, 0, seven) == 0}, []any{2, name != "plain"})
 			})
 		})
 	}

@@ -72,7 +72,7 @@ func (j *Job) reaches(limit uint32) bool { return limit > 0 && j.attempt() >= li
 
 // Then adds follow-ups. They are stored together with this job's ack: exactly once, and only if it succeeds.
 // There can be 100, with 1 MiB, for 8 queues and topics. If one cannot be added, this job fails.
-// If one would be lost, as with this job's own key in a queue that keeps keys, this job waits for a deploy that mends that.
+// If one would be lost, as with a template in its [Key], this job waits for a deploy that mends that.
 func (j *Job) Then(ctx context.Context, jobs ...NewJob) { j.follow(ctx, jobs, false) }
 
 // Sibling adds follow-ups that become children of this job's parent. The parent must have spawned with [AllowSiblings].
@@ -83,12 +83,7 @@ func (j *Job) follow(ctx context.Context, jobs []NewJob, sibling bool) {
 		_ = j.mistake("a later run would skip the step and lose its follow-up: add that outside the step")
 	}
 	for _, job := range jobs {
-		err := j.Client().prepare(ctx, &job, true)
-		// A crawl relies on the skip of a sibling.
-		if err == nil && !sibling {
-			err = j.checkOwnKey(ctx, &job)
-		}
-		if err != nil {
+		if err := j.Client().prepare(ctx, &job, true); err != nil {
 			end := refusedSend
 			if j.hasSingleAttempt() {
 				// Its work must not repeat.

@@ -160,10 +160,12 @@ func checkSignal(r *api.SendSignalRequest) error {
 }
 
 func checkSubscription(s api.Subscription) error {
+	isWildcard := func(part string) bool { return part == "#" || part == ">" || part == "+" }
 	return cmp.Or(
 		checkName("subscription.queue", s.Queue),
 		checkName("subscription.pattern", s.Pattern),
 		demand(!strings.Contains(strings.TrimSuffix(s.Pattern, "*"), "*"), "subscription.pattern", "has * before its end"),
+		demand(!slices.ContainsFunc(strings.Split(s.Pattern, "."), isWildcard), "subscription.pattern", "has another broker's wildcard: use * at its end"),
 	)
 }
 

@@ -160,6 +160,8 @@ func (f *Fake) askKey(p *plan, before []*plan, acks ...*job) {
 	// Debouncing must not drop the newest data.
 	yields := func(replace bool) bool { return p.Replace && replace }
 	isHeld := *q.Policy.KeepKeys > 0 && slices.ContainsFunc(same, func(o *job) bool { return !yields(o.Replace) })
+	// A job does not hold its key against its own follow-up.
+	continues := slices.ContainsFunc(acks, func(o *job) bool { return o.Queue == p.Queue && o.hasKey(p.Key, p.KeyScope) })
 	switch {
 	case f.isStale(p.job, acks):
 		p.isSkipped = true
@@ -168,7 +170,10 @@ func (f *Fake) askKey(p *plan, before []*plan, acks ...*job) {
 		for _, o := range earlier {
 			o.isSkipped = p.replaces(o.job)
 		}
-	case earlier != nil || q.keeps(p.job, f.now):
+	case earlier != nil:
+		p.isSkipped = true
+	case continues && waiting == nil && !slices.ContainsFunc(same, (*job).waitsForSignal):
+	case q.keeps(p.job, f.now):
 		p.isSkipped = true
 	case *q.Policy.KeyWindow == 0:
 		p.isSkipped = waiting != nil || isHeld || (!p.Replace && slices.ContainsFunc(same, (*job).waitsForSignal))
