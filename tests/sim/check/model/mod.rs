@@ -414,7 +414,12 @@ impl Model {
                 self.hit("stale_follow_up", true);
                 continue;
             }
-            if line.is_some_and(|(_, line)| line.skips(&new))
+            let is_own = line.is_some_and(|(id, line)| {
+                self.level >= Level::V0_7 && line.is_held_only_by(acked(id), key)
+            });
+            let is_skipped = line.is_some_and(|(_, line)| line.skips(&new));
+            self.hit("stored_despite_own_key", is_skipped && is_own);
+            if is_skipped && !is_own
                 || stored.iter().any(|it| is_rival(it) && !both_replace(&it.1.options()))
             {
                 continue;

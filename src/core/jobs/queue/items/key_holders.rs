@@ -39,6 +39,13 @@ impl StoredQueue {
         })
     }
 
+    /// Whether a job with this key is ready or delayed, sleeps, or waits for a signal.
+    pub(in crate::core::jobs::queue) fn has_waiting_holder(&self, key: &Key) -> bool {
+        self.keys().is_some_and(|keys| {
+            keys.last(key, Hold::Waits).is_some() || self.waiter(keys, key).is_some()
+        })
+    }
+
     /// The newest job with this key that sleeps or waits for a signal. Signals find it by the key, so no second one may begin.
     fn waiter(&self, keys: &Keys, key: &Key) -> Option<u64> {
         self.flows()?;

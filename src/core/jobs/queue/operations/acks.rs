@@ -14,8 +14,9 @@ pub(super) struct Acked {
     pub(super) id: u64,
     pub(super) freed: Size,
     pub(super) parent: Option<Link>,
-    /// Its key, if it has `replace`.
-    pub(super) version: Option<Key>,
+    pub(super) key: Option<Key>,
+    /// Whether it has `replace`.
+    pub(super) replaces: bool,
 }
 
 impl Queues {
@@ -35,7 +36,8 @@ impl Queues {
                 id: job.id,
                 freed: queue.freed_by_ack(&record),
                 parent: record.parent(),
-                version: record.replaces().then(|| record.scoped_key()).flatten(),
+                key: record.scoped_key(),
+                replaces: record.replaces(),
             })
         };
         (0..).zip(acks).map(plan).collect()

@@ -114,6 +114,12 @@ impl Queues {
         batches
     }
 
+    /// Whether a new item has the key of a job that its call acks. That job's key must not end the chain.
+    fn continues_ack(&self, queue: QueueId, key: &Key, acks: &[Acked]) -> bool {
+        let mut keys = acks.iter().filter(|it| it.queue == queue).flat_map(|it| &it.key);
+        self.level >= Level::V0_7 && keys.any(|it| it.name == key.name && it.scope.meets(key.scope))
+    }
+
     /// Judges one item against its queue.
     fn judge<'a>(
         &self,
@@ -129,8 +135,9 @@ impl Queues {
         if queue.zip(item.version.as_ref()).is_some_and(|(id, new)| self.is_stale(id, new, acks)) {
             item.verdict = Verdict::Skipped;
         } else if let Some((key, replaces)) = item.key()
-            && let Some(queue) = queue.and_then(|id| self.queues.get(&id))
+            && let Some((id, queue)) = queue.and_then(|id| self.queues.get_key_value(&id))
             && queue.is_taken(&key, replaces)
+            && !(self.continues_ack(*id, &key, acks) && !queue.has_waiting_holder(&key))
         {
             let replaced = replaces.then(|| queue.replaceable(&key)).flatten();
             item.verdict = match (replaced, &item.version) {

@@ -135,7 +135,8 @@ impl StoredQueue {
 impl Queues {
     /// Whether a version is the follow-up of an earlier one, after which a later one was pushed. It would replace that newer data.
     pub(super) fn is_stale(&self, id: QueueId, new: &Version, acks: &[Acked]) -> bool {
-        let is_own = |it: &&Acked| it.queue == id && it.version.as_ref() == Some(&new.key);
+        let is_own =
+            |it: &&Acked| it.queue == id && it.replaces && it.key.as_ref() == Some(&new.key);
         let own = acks.iter().filter(is_own).map(|it| it.id).max();
         let Some((own, queue)) = own.zip(self.queues.get(&id)) else { return false };
         // A parent is never marked as outdated.

@@ -212,6 +212,20 @@ impl Line {
         any_runs
     }
 
+    /// Whether one of these jobs has the key, and no job waits with it.
+    pub(crate) fn is_held_only_by(
+        &self,
+        mut acked: impl Iterator<Item = u64>,
+        key: Key<'_>,
+    ) -> bool {
+        let running =
+            self.with_key(key).into_iter().rev().filter(|id| self.items[id].holds_key(true));
+        let sleeps = running.take(16).any(|id| self.items[&id].awaited().is_some());
+        acked.any(|id| self.with_key(key).contains(&id))
+            && self.newest(key, false).is_none()
+            && !sleeps
+    }
+
     /// Whether a follow-up of these jobs is skipped, because a later version came while they ran.
     pub(crate) fn is_stale_follow_up(
         &self,

@@ -87,3 +87,27 @@ fn a_search_by_key_finds_all_scopes_at_once_behind_a_backlog() {
         assert_eq!((&*Vec::from_iter(items.iter().map(|it| it.id)), next), (expected, None));
     }
 }
+
+#[test]
+fn a_job_holds_its_key_against_others_but_not_against_its_own_follow_up() {
+    let plain = SettingChanges::default();
+    for changes in [
+        SettingChanges { keep_keys: Some(9), ..plain },
+        SettingChanges { key_window: Some(9), ..plain },
+    ] {
+        for (level, stored) in [(Level::V0_6, 0), (Level::V0_7, 1)] {
+            let queues = &mut lean_at(level, 1 << 30);
+            configure(queues, "q", changes);
+            push_with(queues, "q", &[keyed("a")]);
+            push_with(queues, "q", &[keyed("b")]);
+            let acks = vec![receive(queues, "q", 2, None)[0].lease];
+            // The second repeats the first, and the third has the key of the job that still runs.
+            let follow_up = |scope| Content::with_options(1, &keyed(scope), Vec::new(), b"");
+            let pushes =
+                vec![Batch { queue: "q".into(), items: ["a", "a", "b"].map(follow_up).into() }];
+            call(queues, JobOp::Commit { acks, pushes }).unwrap();
+            assert_eq!(push_with(queues, "q", &[keyed("a")]), [0]);
+            assert_eq!(receive(&mut again(queues), "q", 9, None).len(), stored, "{changes:?}");
+        }
+    }
+}
