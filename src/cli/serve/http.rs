@@ -21,7 +21,7 @@ pub(super) struct HttpArguments {
 
     /// Take only gRPC calls at --listen, and refuse those of the Connect protocol (JSON over HTTP)
     ///
-    /// The libraries for TypeScript and Go need that protocol. GET /health and the port of --http still work.
+    /// The libraries for Python, TypeScript and Go need that protocol. GET /health and the port of --http still work.
     #[arg(long, env = "FTQUEUE_NO_CONNECT", hide_short_help = true)]
     pub no_connect: bool,
 

@@ -51,9 +51,11 @@ pub(in crate::server::api) struct Admitted<S> {
 fn urgency(request: &Request<Body>) -> Option<Pool> {
     let caller = request.extensions().get::<Pass>().and_then(|pass| pass.caller.as_deref());
     match request.uri().path().rsplit_once('/').unwrap_or_default() {
-        ("/ftqueue.v1.Queues", "Ack" | "Renew" | "Release" | "Commit" | "Save") => {
-            Some(Pool::Finishes)
-        }
+        // A new client can renew or ack only after its check.
+        (
+            "/ftqueue.v1.Queues",
+            "Ack" | "Renew" | "Release" | "Commit" | "Save" | "CheckRelease",
+        ) => Some(Pool::Finishes),
         ("/ftqueue.v1.FTQueueAdmin", _)
         | ("/ftqueue.v1.Monitor", "GetOverview" | "ListResources") => Some(Pool::Probes),
         _ => caller.filter(|it| it.has_on_all(Right::Admin)).map(|_| Pool::Probes),

@@ -70,12 +70,11 @@ async fn talk(
     stopping: watch::Receiver<bool>,
 ) {
     let origin = connection.connect_info();
-    // Without heartbeats, the Python client moves all its calls to one connection of gRPC. So its pools leave room for others.
-    let (heartbeat, has_heartbeats) = (&Heartbeat::default(), !connection.is_crowded);
+    let heartbeat = &Heartbeat::default();
     let service = service_fn(move |mut request: Request<Incoming>| {
         let origin = Arc::clone(&origin);
         request.extensions_mut().insert(Arc::clone(&origin));
-        let interval = heartbeat::interval(&request).filter(|_| has_heartbeats);
+        let interval = heartbeat::interval(&request);
         let response = router.clone().oneshot(request);
         async move {
             let response = match interval {

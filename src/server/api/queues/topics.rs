@@ -30,6 +30,13 @@ impl Check {
         let proto::Subscription { queue, pattern, lossy } =
             request.subscription.unwrap_or_default();
         let queue = self.name("subscription.queue", queue);
+        // Such a subscription would get no event, in silence.
+        if pattern.split('.').any(|part| ["#", ">", "+"].contains(&part)) {
+            self.wrong(
+                "subscription.pattern",
+                "has a wildcard of another broker: the only one is * at the end, as in order.*",
+            );
+        }
         JobOp::Subscribe { queue, pattern: self.pattern("subscription.pattern", pattern), lossy }
     }
 

@@ -111,12 +111,6 @@ impl Shares {
         Presence { seat, closing: Closing(Some(closing)) }
     }
 
-    /// Whether over half of the seats are taken.
-    pub(in crate::server::api) fn is_crowded(&self) -> bool {
-        let seats = lock(&self.0.seats);
-        seats.rooms[0].len() > seats.limit - seats.limit / 2
-    }
-
     /// How many connections can be open at a time.
     pub(in crate::server::api) fn most_connections(&self) -> usize {
         let seats = lock(&self.0.seats);

@@ -94,8 +94,6 @@ pub(in crate::server::api) struct Connection {
     /// When to check next whether the connection has stalled.
     next_check: Pin<Box<Sleep>>,
     read_within: Duration,
-    /// Whether over half of the seats were taken when it was accepted.
-    pub is_crowded: bool,
     presence: Presence,
     _permit: OwnedSemaphorePermit,
 }
@@ -129,11 +127,11 @@ fn accept_within(
                 Ok(()) = told_to_close.changed() => break,
                 admitted = admit(&listener, &permits.free) => admitted,
             };
-            let (presence, is_crowded) = (permits.shares.enter(peer), permits.shares.is_crowded());
+            let presence = permits.shares.enter(peer);
             let (gate, ready) = (Arc::clone(&gate), ready.clone());
             // A task for each, so that a slow handshake holds up nobody else.
             tasks::spawn(async move {
-                match begin(stream, presence, permit, is_crowded, &gate, limits).await {
+                match begin(stream, presence, permit, &gate, limits).await {
                     Ok(connection) => drop(ready.send(Ok(connection))),
                     Err(error) => debug!(%peer, %error, "a connection failed before it began"),
                 }
@@ -192,7 +190,6 @@ async fn begin(
     stream: TcpStream,
     mut presence: Presence,
     permit: OwnedSemaphorePermit,
-    is_crowded: bool,
     gate: &Gate,
     limits: Limits,
 ) -> io::Result<Connection> {
@@ -210,7 +207,6 @@ async fn begin(
         missing: BEGINNING,
         next_check: Box::pin(sleep_until(deadline)),
         read_within: limits.read_within,
-        is_crowded,
         presence,
         _permit: permit,
     })
