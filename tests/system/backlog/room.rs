@@ -1,4 +1,4 @@
-//! Calls that could take all replicas down, and the ways out of a state that is too full: docs/reference/compatibility.md has them.
+//! Calls that could take all replicas down, and the ways out of a state that is too full: docs/operations has them.
 
 use std::ops::Range;
 use std::time::Duration;
