@@ -138,8 +138,7 @@ def test_the_job_of_a_changed_task_says_what_to_do(client):
     assert "Give a new parameter a default" in unfit
 
 
-def test_the_new_defaults_scope_keys_and_keep_the_rules_of_django(client, monkeypatch):
-    monkeypatch.setattr("shop.queue.app", ftqueue.App(name="shop", defaults="0.6"))
+def test_a_key_has_the_scope_of_its_task_and_arguments_follow_the_rules_of_django(client):
     result = note.using(backend="kept").enqueue((1, 2))
     assert [item.key_scope for item in waiting(client)] == [note.module_path]
     assert note.using(backend="kept").get_result(result.id).status == "READY"

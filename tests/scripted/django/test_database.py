@@ -153,7 +153,8 @@ def test_the_query_of_a_killed_job_ends(postgres, client):
     with transaction.atomic():
         connection.cursor().execute("LOCK shop_step")
         with manage("ftqueue_worker", "--processes", "0", "--queues", "billing"):
-            charge.send(order.id)
+            # The plain client does not wait for the commit.
+            client.push(charge.queue, [charge.item(order.id)])
             until(lambda: query(blocked))
         until(lambda: not query(blocked))
     assert not Step.objects.exists()

@@ -47,7 +47,7 @@ def test_the_example_of_the_outbox_sends(postgres, ftqueue_fake):
     assert [event.topic for event in ftqueue_fake.published()] == ["order.placed"]
 
 
-@pytest.mark.parametrize("send", [send_on_commit, outbox.send])
+@pytest.mark.parametrize("send", [ftqueue.Task.send, send_on_commit, outbox.send])
 def test_a_send_counts_once_its_own_blocks_have_ended(postgres, send):
     class Case(TestCase):
         def test(self):

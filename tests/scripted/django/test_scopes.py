@@ -7,7 +7,7 @@ from shop import alchemy
 
 
 def test_a_scope_survives_the_relay_of_the_program(postgres, alchemy_table, ftqueue_cluster, client):
-    app = ftqueue.App(defaults="0.6")
+    app = ftqueue.App()
     mail, bill = (app.task(lambda job: None, name=name, key="7") for name in ("mail", "bill"))
     with alchemy.engine.begin() as connection:
         for task in (mail, bill, mail):

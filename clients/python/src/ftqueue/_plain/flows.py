@@ -11,7 +11,7 @@ from . import convert, find, letters, pb, queues
 from .session import Session
 from .steps import Steps
 
-NO_ID = "a send that was skipped, or went through an outbox, has no id. Give the job a key, and ask by its key"
+NO_ID = "a send that was skipped, waits for a commit, or went through an outbox, has no id. Give the job a key, and ask by its key"
 
 
 def save(

@@ -14,7 +14,7 @@ from .._plain.settings import ClientOptions, Endpoints
 from .._plain.steps import Steps, run, run_async
 from ..client import AsyncClient, Client
 from ..values import ItemOptions, NewItem, Published, QueueSettings, Seconds
-from . import neighbours
+from . import neighbours, transaction
 from .declared import Declared
 from .drift import Difference, differences
 from .events import new_event
@@ -163,7 +163,7 @@ class App:
     ) -> Published:
         """Publishes an event. Each task that handles the topic gets those of the arguments that it takes.
 
-        The options are those of `Task.using`.
+        The options are those of `Task.using`. Inside a transaction of Django, it counts 0, and sends after the commit.
 
         Raises:
             TypeError: An argument is neither JSON nor of a class that a task's argument can have. Or, outside
@@ -172,8 +172,7 @@ class App:
             ftqueue.Error: The call failed, and no queue has the event unless the outcome is unknown.
         """
         send = self._event(topic, arguments, request_id, options)
-        with around_send(self._hooks, send) as whole:
-            return run(self._publish(send, whole))
+        return self._publish_at_commit(send) if transaction.is_open() else self._publish_now(send)
 
     async def publish_async(
         self,
@@ -185,6 +184,8 @@ class App:
     ) -> Published:
         """`publish` for asyncio."""
         send = self._event(topic, arguments, request_id, options)
+        if transaction.is_open():
+            return self._publish_at_commit(send)
         with around_send(self._hooks, send) as whole:
             return await run_async(self._publish(send, whole))
 
@@ -293,6 +294,15 @@ class App:
         self, topic: str, arguments: Mapping[str, Any] | None, request_id: str | None, options: ItemOptions
     ) -> contextlib.AbstractContextManager[list[NewItem]]:
         return around_send(self._hooks, self._event(topic, arguments, request_id, options))
+
+    def _publish_now(self, send: Send) -> Published:
+        with around_send(self._hooks, send) as whole:
+            return run(self._publish(send, whole))
+
+    def _publish_at_commit(self, send: Send) -> Published:
+        transaction.check_event(send.topic, send.items[0], send._request_id)
+        transaction.at_commit(lambda: self._publish_now(send))
+        return Published(stored=0, dropped=0)
 
     def _publish(self, send: Send, whole: list[NewItem]) -> Steps[Published]:
         session = self.client._session

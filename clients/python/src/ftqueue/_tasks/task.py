@@ -36,7 +36,7 @@ from .._plain.steps import Steps, run, run_async
 from ..client import AsyncClient, Client
 from ..errors import Error, Full, NotFound
 from ..values import Failure, Filter, Item, ItemOptions, NewItem, Seconds
-from . import limits, parts, templates
+from . import limits, parts, templates, transaction
 from .arguments import HEADER, Codec, ReturnCodec, note_defaults, passed_on
 from .declared import Declared
 from .hooks import Hook, Send, around_send, has_hooks, store_once
@@ -237,6 +237,7 @@ class Task(Generic[P]):
         """Sends a value of up to 16 KiB to `Job.wait_for`. Returns whether that has ended a wait.
 
         `Client.send_signal` explains `request_id` and the errors. It needs the permission `signal`.
+        Inside a transaction of Django, it returns False, and sends after the commit.
 
         Args:
             job: Its id, or its key.
@@ -278,16 +279,18 @@ class Task(Generic[P]):
     def send(self, /, *args: P.args, **kwargs: P.kwargs) -> int | None:
         """Stores an item for a worker. Returns its id, or None if it was skipped because of its key.
 
+        Inside a transaction of Django, it returns None, and sends after the commit. So do the other sends.
+
         Raises:
             TypeError: The arguments do not fit the function, or are neither JSON nor what its annotations say.
             ValueError: An option would lose the job, such as a delay beyond its `max_age` or its queue's.
             ftqueue.Error: The call failed.
         """
-        return self._push([self.item(*args, **kwargs)])[0]
+        return self._send([self.item(*args, **kwargs)])[0]
 
     async def send_async(self, /, *args: P.args, **kwargs: P.kwargs) -> int | None:
         """`send` for asyncio."""
-        return (await self._push_async([self.item(*args, **kwargs)]))[0]
+        return (await self._send_async([self.item(*args, **kwargs)]))[0]
 
     def send_many(self, arguments: Iterable[Mapping[str, Any]]) -> list[int | None]:
         """Sends an item for each mapping of keyword arguments, 100 in a request. Far quicker than a loop of `send`.
@@ -296,11 +299,11 @@ class Task(Generic[P]):
         in smaller parts, each of which waits for room up to the client's timeout. After an error, its `ids` has
         those of the jobs that were sent.
         """
-        return self._push([self._item((), each) for each in arguments])
+        return self._send([self._item((), each) for each in arguments])
 
     async def send_many_async(self, arguments: Iterable[Mapping[str, Any]]) -> list[int | None]:
         """`send_many` for asyncio."""
-        return await self._push_async([self._item((), each) for each in arguments])
+        return await self._send_async([self._item((), each) for each in arguments])
 
     def item(self, /, *args: P.args, **kwargs: P.kwargs) -> NewItem:
         """The item that `send` would push, without the headers of hooks."""
@@ -392,8 +395,17 @@ class Task(Generic[P]):
         body = to_text(write(value)[0]).encode(errors="backslashreplace")
         send = partial(flows.send_signal, self._app.client._session, self.queue, id, name, body, key=key)
         look = Subscriber.to_repeat if request_id else partial(Subscriber.to_change, one_job=True)
-        scopes = yield from self._scopes(id, key, look)
-        return (yield from in_first(scopes, lambda scope: send(key_scope=scope, request_id=request_id)))
+
+        def deliver() -> Steps[bool]:
+            scopes = yield from self._scopes(id, key, look)
+            return (yield from in_first(scopes, lambda scope: send(key_scope=scope, request_id=request_id)))
+
+        if not transaction.is_open():
+            return (yield from deliver())
+        flows.which(id, key)
+        transaction.check_signal(name, body, request_id)
+        transaction.at_commit(lambda: run(deliver()))
+        return False
 
     def _cancel(self, id: int | None, key: str | None, with_children: bool) -> Steps[int]:
         key, cancelled = self._stored(key), 0
@@ -416,6 +428,17 @@ class Task(Generic[P]):
             ids = (yield from letters.current(session, self.queue, jobs, scope)) if id is None else [id]
             return (yield from find.change_items(session, self.queue, "cancel", ids))
         return 0
+
+    def _send(self, items: list[NewItem]) -> list[int | None]:
+        return self._push_at_commit(items) if transaction.is_open() else self._push(items)
+
+    async def _send_async(self, items: list[NewItem]) -> list[int | None]:
+        return self._push_at_commit(items) if transaction.is_open() else await self._push_async(items)
+
+    def _push_at_commit(self, items: list[NewItem]) -> list[int | None]:
+        transaction.check_jobs(self.name, self.queue, items, self._request_id)
+        transaction.at_commit(lambda: self._push(items))
+        return [None] * len(items)
 
     def _push(self, items: list[NewItem]) -> list[int | None]:
         if not has_hooks(self._app._hooks):

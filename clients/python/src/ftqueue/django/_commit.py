@@ -1,5 +1,7 @@
 """Sending after a transaction has committed."""
 
+import asyncio
+import contextvars
 import functools
 import logging
 import sys
@@ -7,10 +9,12 @@ from collections.abc import Callable
 from types import FrameType
 from typing import Any, ParamSpec
 
+from django.conf import settings
 from django.db import connections
 
-from .. import InvalidRequest, NewItem, Task, Unavailable
-from .._tasks import limits
+from .. import NewItem, Task, Unavailable
+from .._tasks import transaction
+from . import _open
 
 log = logging.getLogger("ftqueue")
 P = ParamSpec("P")
@@ -19,53 +23,32 @@ fakes: list[list[tuple[Any, Callable[[], None]]]] = []
 
 
 def send_on_commit(task: Task[P], /, *args: P.args, **kwargs: P.kwargs) -> None:
-    """Sends a task when this thread's open transactions have committed, and never if one is rolled back.
-
-    Outside `atomic` it sends at once. The job is checked and copied now, while an error still rolls back.
-
-    Raises:
-        TypeError: The arguments do not fit the function.
-        ftqueue.InvalidRequest: The job is too large, or an option is out of its range.
-        ftqueue.Error: The send failed. Inside `atomic`, the end of the block raises this, after the commit.
-    """
+    """`Task.send`, but it also waits for the transaction of a `TestCase`, as `transaction.on_commit` does."""
     item = task.item(*args, **kwargs)
     check_before_commit(task, item)
-    warn_if_manual()
     after_commit(lambda: task._push([item]))
 
 
 def check_before_commit(task: Task[Any], item: NewItem) -> None:
-    """Inside `atomic`, raises now what the cluster would raise when it is too late for a rollback."""
-    if not _in_atomic():
-        return
-    try:
-        limits.check_name("queue", task.queue)
-        limits.check_item(item)
-        if task._request_id == "":
-            raise ValueError("request_id cannot be empty")
-    except ValueError as error:
-        message = f"cannot send {task.name}: {error}"
-        raise InvalidRequest(
-            message, code="INVALID_ARGUMENT", reason="FIELD_OUT_OF_RANGE", outcome="not_executed"
-        ) from None
+    if _open.transactions():
+        transaction.check_jobs(task.name, task.queue, [item], task._request_id)
 
 
-def warn_if_manual() -> None:
-    """Outside `atomic`, a send cannot wait for a manual commit: a program that only reads may never make one."""
-    for each in connections.all(initialized_only=True):
-        if each.connection is not None and not each.autocommit and not each.in_atomic_block:
-            _warn_once(each.alias)
-
-
-@functools.cache
-def _warn_once(alias: str) -> None:
-    message = "the database %r has autocommit off, so a send outside atomic() does not wait for its commit: send inside atomic()"
-    log.warning(message, alias)
+def must_wait() -> bool:
+    """For `transaction.is_open`. Otherwise the send goes at once, so those that have committed must go first."""
+    if settings.configured and any(map(_open.is_own, _open.transactions())):
+        return True
+    # An outbox needs the database for that, which a coroutine cannot use.
+    if fakes and not asyncio._get_running_loop():
+        flush_to_fake()
+    return False
 
 
 def after_commit(send: Callable[[], object]) -> None:
     """`transaction.on_commit` for all databases. Unlike that, it opens no connection."""
-    waiting = _in_atomic()
+    if waiting := _open.transactions():
+        # Hooks must see the context of the send, such as its trace.
+        send = functools.partial(contextvars.copy_context().run, send)
     left = set(waiting)
 
     def committed(connection: Any) -> None:
@@ -77,9 +60,13 @@ def after_commit(send: Callable[[], object]) -> None:
 
     for connection in waiting:
         callback = functools.partial(committed, connection)
-        if not connection.commit_on_exit:
+        if not (connection.in_atomic_block and connection.commit_on_exit):
             callback = _at_manual_commit(connection, callback)
-        connection.on_commit(callback)
+        if connection.in_atomic_block:
+            connection.on_commit(callback)
+        else:
+            # `on_commit` refuses this. A rollback clears the list all the same.
+            connection.run_on_commit.append((set(), callback, False))
         if fakes:
             fakes[-1].append((connection, callback))
     flush_to_fake()
@@ -111,11 +98,7 @@ def _commit_and_send(connection: Any) -> None:
 
 def in_own_atomic() -> bool:
     """Whether this thread is inside `atomic`, other than that of a `TestCase`."""
-    return any(not block._from_testcase for connection in _in_atomic() for block in connection.atomic_blocks)
-
-
-def _in_atomic() -> list[Any]:
-    return [each for each in connections.all(initialized_only=True) if each.in_atomic_block]
+    return any(each.in_atomic_block and _open.is_own(each) for each in connections.all(initialized_only=True))
 
 
 def _send_in_callback(send: Callable[[], object], caller: FrameType) -> None:
@@ -141,7 +124,7 @@ def _raise(error: Exception) -> None:
 def flush_to_fake() -> None:
     """A `TestCase` never commits. So for a fake cluster, a send counts as committed once only the test's blocks are open."""
     for connection, callback in fakes[-1].copy() if fakes else ():
-        if all(block._from_testcase for block in connection.atomic_blocks) and (connection, callback) in fakes[-1]:
+        if not _open.is_own(connection) and (connection, callback) in fakes[-1]:
             fakes[-1].remove((connection, callback))
             # A rollback has removed it from this list.
             if any(each[1] is callback for each in connection.run_on_commit):

@@ -11,7 +11,6 @@ from django.tasks.exceptions import InvalidTask
 from .. import Item
 from .._tasks.misfit import DJANGO
 
-# A header, because a worker of 0.4.0 refuses a body with an unknown field.
 HEADER = DJANGO
 # The lowest of Django's priorities for each of ours, 1 to 9. Small and round numbers stay distinct.
 _PRIORITIES = (1, 2, 3, 5, 10, 20, 50, 75, 100)

@@ -18,7 +18,7 @@ from .. import Task as NativeTask
 from .._tasks.signature import is_generator
 from . import _using
 from ._attempt import function_for, new_result
-from ._commit import after_commit, check_before_commit, warn_if_manual
+from ._commit import after_commit, check_before_commit
 from ._project import get_app
 from ._results import imported_tasks, load, new_id, update
 from .outbox import Outbox
@@ -32,7 +32,7 @@ class Backend(BaseTaskBackend):
     """Sends tasks through the project's app.
 
     OPTIONS:
-        on_commit: Inside `atomic`, `enqueue` sends as `send_on_commit` does. True by default.
+        on_commit: Inside `atomic`, `enqueue` waits for the commit, as `Task.send` does. True by default.
         outbox: True, or the alias of a database: `enqueue` writes to the outbox, in the open transaction.
         keep_result: For how long results are kept. Without it, `get_result` is not supported.
         max_attempts, time_limit, ttl: As for `App.task`, for all tasks of this backend.
@@ -87,8 +87,6 @@ class Backend(BaseTaskBackend):
 
         if self.options.get("on_commit", True):
             check_before_commit(native, item)
-            if not outbox:
-                warn_if_manual()
             after_commit(send)
         else:
             send()
