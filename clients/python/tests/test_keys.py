@@ -33,8 +33,11 @@ def test_a_failed_job_gives_way_to_its_replacement_but_not_to_an_event(any_clust
     assert sorted(ran) == [1, 2, 3, 4]
 
 
-def test_the_wildcards_of_other_brokers_warn(client, caplog):
-    for pattern in ("order.#", "order.>", "#", "home/+/door", "order.*", "lang.c#", "chat.#general"):
-        assert client.subscribe("audit", pattern)
-    assert [message.split()[-1] for message in caplog.messages] == ["'order.*'?", "'order.*'?", "'*'?", "'home/*'?"]
-    assert client.publish("#", "literal").stored == 1
+@pytest.mark.parametrize("pattern", ["order.#", "order.>", "#", "order.+.paid"])
+def test_the_wildcards_of_other_brokers_are_refused(any_cluster, pattern):
+    app = ftqueue.App(name="shop")
+    with pytest.raises(ValueError, match="no wildcard but"):
+        app.task(lambda job: None, topics=pattern)
+    with pytest.raises(ftqueue.InvalidRequest, match="wildcard"):
+        app.client.subscribe("audit", pattern)
+    assert all(app.client.subscribe("audit", it) for it in ("order.*", "lang.c#", "chat.#general"))

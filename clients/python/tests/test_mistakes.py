@@ -154,57 +154,21 @@ def test_a_job_whose_send_is_refused_waits_for_mended_code(ftqueue_fake, app, ho
     assert (job.state, job.attempts) == end and "write an f-string" in job.last_error
 
 
-def test_a_job_without_a_scope_does_not_skip_its_follow_up_of_another_task(fake_or_shared, app):
-    app.queue("default", keep_keys=600)
-    receipt = ftqueue.App().task(lambda job: None, name="receipt", key="order-7", delay=600)
-    app.task(lambda job: job.then(receipt), name="charge")
-    app.client.send("default", "{}", key="order-7")
-    fake_or_shared.run(app)
-    assert [it.task for it in app.client.list_items("default")] == ["receipt"]
-    assert receipt.send() is None
-
-
-def chain(app, **options):
+@pytest.mark.parametrize("setting", ["keep_keys", "key_window"])
+def test_a_follow_up_with_the_kept_key_of_its_job_runs(fake_or_shared, app, setting):
+    app.queue("default", **{setting: 600})
     ran = []
 
-    @app.task(key="sync", **options)
+    @app.task(key="sync")
     def sync(job, page):
         ran.append(page)
         if page < 3:
             job.then(sync, page + 1)
 
-    return sync, ran
-
-
-@pytest.mark.parametrize("setting", ["keep_keys", "key_window"])
-def test_a_follow_up_with_the_kept_key_of_its_job(fake_or_shared, app, setting):
-    # An operator has set it, so the code does not show it.
-    app.client.set_queue("default", **{setting: 600})
-    sync, ran = chain(app)
-    id = sync.send(1)
-    fake_or_shared.run(app, raise_errors=False)
-    status = sync.status(id)
-    assert (ran, status.state) == ([1], "delayed")
-    assert status.error.startswith("waits for a worker with other code: ")
-    assert "the job's own key 'sync'" in status.error and "raise ftqueue.Snooze" in status.error
-
-
-@pytest.mark.parametrize(("settings", "options"), [({}, {}), ({"keep_keys": 600}, {"replace": True})])
-def test_a_chain_whose_key_skips_nothing_goes_on(fake_or_shared, app, settings, options):
-    app.queue("default", **settings)
-    sync, ran = chain(app, **options)
-    sync.send(1)
-    fake_or_shared.run(app)
-    assert ran == [1, 2, 3]
-
-
-def test_a_chain_that_is_slower_than_its_key_window_goes_on(ftqueue_fake, app):
-    app.queue("default", key_window=60)
-    sync, ran = chain(app, delay=61)
     app.declare()
     sync.send(1)
-    ftqueue_fake.run(app, skip_delays=True)
-    assert ran == [1, 2, 3]
+    fake_or_shared.run(app)
+    assert (ran, sync.send(1)) == ([1, 2, 3], None)
 
 
 @pytest.mark.parametrize(("interval", "stored"), [("300d", "7200h"), ("1d 12h", "36h"), ("2weeks", "336h")])

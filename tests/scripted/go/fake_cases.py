@@ -234,6 +234,17 @@ CASES: dict[str, list[Step]] = {
         publish(KEY | TASK, KEY, stored=1),
         job(5, key_scope=TOPIC),
     ],
+    **{
+        f"Policy.{setting}: a job does not hold its key against its own follow-up": [
+            policy(**{setting: AN_HOUR}),
+            push(X, ids=[1]),
+            receive(1),
+            Call("Commit", {"acks": [1], "pushes": [{"queue": Q, "items": [X, X]}]}, {"ids": [2, 0]}),
+            push(X, ids=[0]),
+            receive(2),
+        ]
+        for setting in ("keep_keys", "key_window")
+    },
     "CheckRelease": [Call("CheckRelease", {"release": "0.7.0"})],
     "NewItem.key_scope: a job or a kept key without one meets all": [
         policy(keep_keys=AN_HOUR),

@@ -76,10 +76,9 @@ def test_a_worker_that_had_no_free_slot_in_an_outage_does_not_take_its_own_jobs_
 
 
 @only("supervisor", "python", "go", "typescript")
-def test_a_chain_does_not_end_in_silence_while_its_key_is_kept(bench):
+def test_a_chain_goes_on_while_its_key_is_kept(bench):
     bench.set(keep_keys=3600)
-    ids = bench.send("again", key="a")
+    bench.send("again", key="a")
     bench.start()
-    job = bench.until_released(ids[0])
-    assert (bench.begun(), job.state, job.attempts) == (ids, "delayed", 0)
-    assert job.last_error.startswith("waits for a worker with other code: ") and "own key" in job.last_error
+    bench.until("three links have run", lambda: len(set(bench.begun())) >= 3)
+    assert bench.send("again", key="a") == [None]

@@ -13,6 +13,7 @@ from typing import Any
 from .._plain import convert, pb
 from .._tasks import limits
 from .._tasks.cron import check_cron
+from .._tasks.events import is_pattern
 from ..errors import InvalidRequest
 
 _HALF_DAY, _YEAR = 12 * 3600, 366 * 86_400
@@ -142,7 +143,7 @@ def per_hour(rate: pb.Rate) -> int:
 def subscription(it: pb.Subscription) -> None:
     name("subscription.queue", it.queue)
     name("subscription.pattern", it.pattern)
-    require("*" not in it.pattern[:-1], "subscription.pattern", "has * before its end")
+    require(is_pattern(it.pattern), "subscription.pattern", "has a wildcard other than * at its end")
 
 
 def schedule(it: pb.Schedule) -> None:

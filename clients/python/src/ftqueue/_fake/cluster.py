@@ -15,11 +15,9 @@ from .._plain.replicas import Replicas
 from .._plain.steps import run
 from .._tasks import outcome, register, results
 from .._tasks.app import App, redirect_apps
-from .._tasks.chains import check_chain
 from .._tasks.events import matches
 from .._tasks.job import FlowError, Job
 from .._tasks.local import Local
-from .._tasks.misfit import mistaken
 from .._tasks.runner import task_of
 from .._tasks.settle import _MOST_AT_ONCE
 from .._tasks.task import Task
@@ -230,14 +228,11 @@ class FakeCluster:
             not_begun=back.not_begun,
         )
 
-    def _succeeded(self, job: Job) -> Exception | None:
+    def _succeeded(self, job: Job) -> Error | None:
         """Returns the refusal of its follow-ups, if that is final."""
         ending = job._ending or Ending()
         results = {job.item.lease: ending.result} if ending.result else {}
         try:
-            if mistake := run(check_chain(self._client._session, job)):
-                self._release(job, outcome.raised(job, mistaken(job, mistake)))
-                return mistake
             if not ending.is_done:
                 if back := run(pause(self._client._session, job, ending)):
                     self._release(job, back)

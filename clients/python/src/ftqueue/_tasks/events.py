@@ -35,10 +35,15 @@ def check_topic(topic: str) -> None:
         raise ValueError(f"a topic cannot have *: {topic!r}")
 
 
+def is_pattern(text: str) -> bool:
+    """One with a wildcard of another broker would get no event."""
+    return "*" not in text[:-1] and {"#", ">", "+"}.isdisjoint(text.split("."))
+
+
 def check_pattern(pattern: str) -> None:
     limits.check_name("topic", pattern)
-    if "*" in pattern[:-1]:
-        raise ValueError(f"a pattern can have * only at its end: {pattern!r}")
+    if not is_pattern(pattern):
+        raise ValueError(f"a pattern can have no wildcard but * at its end, as in 'order.*': {pattern!r}")
 
 
 def matches(pattern: str, topic: str) -> bool:

@@ -165,8 +165,6 @@ class Job(FlowMethods):
     def then(self, task: Sendable[P], /, *args: P.args, **kwargs: P.kwargs) -> None:
         """Sends a task if this job succeeds, in one step with its ack. So it is neither lost nor sent twice.
 
-        If the queue keeps this job's key, a follow-up with that key would be skipped. The job then waits for mended code.
-
         Raises:
             TypeError: As `Task.send` does.
             ValueError: An option is out of its range, or the job has too many follow-ups: it can have 100 with 1 MiB in

@@ -18,10 +18,8 @@ from .._plain.steps import run_async
 from ..client import AsyncClient
 from ..errors import Denied, Error, Full, InvalidRequest, LeaseLost, Unavailable, Unsupported
 from . import outcome
-from .chains import check_chain
 from .declared import Declared
 from .job import Job
-from .misfit import mistaken
 from .outcome import GiveBack
 from .piggyback import Piggyback
 from .results import Bounds
@@ -95,18 +93,10 @@ class Settler:
         self.was_cut_off |= bool(self.outage)
         return bool(self.outage)
 
-    async def succeeded(self, job: Job) -> Exception | None:
-        """Returns the refusal, if any."""
+    async def succeeded(self, job: Job) -> Error | None:
+        """Returns the cluster's refusal, if any."""
         has_follow_ups = job.follow_ups or job.events or job._siblings
         try:
-            session = self._client._session
-            if (
-                has_follow_ups
-                and job.item.key
-                and (mistake := await self.persist(lambda: run_async(check_chain(session, job))))
-            ):
-                await self.release(job, outcome.raised(job, mistaken(job, mistake)))
-                return mistake
             if job._ending:
                 await self._end_in_flow(job, job._ending, can_share=not has_follow_ups)
                 return None
