@@ -83,7 +83,7 @@ def test_the_body_has_all_fields_and_private_attributes_stay_behind(client):
     order._client = client
     for item in (task.item(order), s.new_event("topic", {"x": order}, {})):
         assert item.body == b'{"x":{"a":1,"n":1}}'
-        # Workers of 0.4.0 need an array.
+        # A reader that ignores notes needs an array.
         name, more = json.loads(item.headers[TYPED])
         assert (name, more["notes"]) == ("x", {"x": note_of(Order, unset=["n"])})
         got = received(task, item)

@@ -42,8 +42,8 @@ class NewOrder(Order):
     gift: bool = False
 
 
-@pytest.mark.parametrize("is_of_0_5_0", [False, True])
-def test_the_order_of_sets_and_keys_and_a_new_field_kill_no_flow(ftqueue_fake, app, is_of_0_5_0):
+@pytest.mark.parametrize("lacks_fields", [False, True])
+def test_the_order_of_sets_and_keys_and_a_new_field_kill_no_flow(ftqueue_fake, app, lacks_fields):
     # 0 and 8 share a bucket, so the set keeps the order of their arrival.
     orders = [Order(tags={0, 8}, prices={"a": 1, "b": 2}), NewOrder(tags={8, 0}, prices={"b": 2, "a": 1})]
     assert list(orders[0].tags) != list(orders[1].tags)
@@ -59,7 +59,7 @@ def test_the_order_of_sets_and_keys_and_a_new_field_kill_no_flow(ftqueue_fake, a
 
     id = parent.send()
     ftqueue_fake.run_one(app)
-    if is_of_0_5_0:
+    if lacks_fields:
         edit_checkpoint(ftqueue_fake, lambda whole: (whole.pop("code"), whole["log"][0].pop("fields")))
     ftqueue_fake.run(app)
     assert parent.result(id) == list(range(6))

@@ -69,7 +69,7 @@ def fan_out(job: ftqueue.Job) -> int:
     job.wait_for("g", expect=int | None)
     return sum(job.join(job.spawn("h", lambda start: pages[start:]))) + job.fold("i", pages, 0, add)
 
-def as_in_0_5_0(job: ftqueue.Job, any: ftqueue.Task[...]) -> ftqueue.Joined:
+def without_result_types(job: ftqueue.Job, any: ftqueue.Task[...]) -> ftqueue.Joined:
     one: ftqueue.Task[[int]] = render
     job.spawn("a", one, [{"page": 1}])
     job.fold("b", task=any, inputs=lambda start: [{"page": start}], initial=0, function=add)
