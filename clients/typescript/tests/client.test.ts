@@ -126,6 +126,19 @@ for (const [what, refusal] of Object.entries<[number, unknown, string?]>({
   });
 }
 
+test("calls still share their check if their caller blocks the event loop after them", async () => {
+  let checks = 0;
+  const endpoints = await mock((method) => {
+    checks += Number(method === "CheckRelease");
+    return [200, {}];
+  });
+  const client = new Client({ endpoints, timeout: "10s" });
+  const calls = [1, 2].map(() => client.call("ListQueues", {}));
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5100);
+  await Promise.all(calls);
+  assert.equal(checks, 1);
+});
+
 test("a call whose check gets no response was not executed", async () => {
   const client = new Client({ endpoints: await mock(() => undefined), timeout: 500 });
   await assert.rejects(client.call("Push", push), { outcome: "not_executed" });

@@ -1,5 +1,6 @@
 // Replicas are upgraded first. So a client asks once whether its cluster is new enough, and no other call has to.
 
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { within } from "../time.js";
 import { CallError, is } from "./errors.js";
 
@@ -15,8 +16,10 @@ export class ReleaseCheck {
 
   /** Returns how many of the milliseconds are left for the call that follows. Its `CallError` is about that call. */
   async pass(timeout: number, signal?: AbortSignal): Promise<number> {
+    // No check can move while the caller's own code, such as a burst of sends, blocks the event loop.
+    await nextTurn();
     const end = performance.now() + timeout;
-    // The caller's own code can have blocked the event loop meanwhile.
+    // A shorter call would usually fail.
     const left = () => Math.max(end - performance.now(), timeout / 4);
     // Calls that begin together share a check. But its caller can be more patient than this one, or give up.
     if (this.#asking) await within(timeout / 2, this.#asking, signal);
