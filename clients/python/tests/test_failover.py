@@ -1,4 +1,4 @@
-"""Replicas that die, hang, refuse, or are old."""
+"""Replicas that die, hang or refuse."""
 
 import asyncio
 import time

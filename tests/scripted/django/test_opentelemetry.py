@@ -80,7 +80,7 @@ def test_the_trace_and_its_baggage_go_on_through_follow_ups(traces):
 
 
 def test_the_trace_goes_on_through_events(traces, ftqueue_cluster):
-    app = ftqueue.App()
+    app = ftqueue.App(name="shop")
     app.task(lambda job: job.publish("order.paid"), name="pay", topics="order.new")
     app.task(lambda job: None, name="book", topics="order.paid")
     app.declare()

@@ -161,6 +161,9 @@ def meaning(row: tuple[Any, ...]) -> tuple[Any, ...]:
     arguments, due = json.loads(item.body), item.due_time.ToMilliseconds()
     if due not in (0, DUE):
         due = f"in {round((due - created.timestamp() * 1000) / HOUR)} hours"
+    # A sender can leave the scope of a key to the cluster, which takes the task.
+    if item.key_scope == item.headers.get("task"):
+        item.ClearField("key_scope")
     item.ClearField("body")
     item.ClearField("due_time")
     return item, arguments, due, *columns
