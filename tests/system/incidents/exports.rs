@@ -139,10 +139,12 @@ fn the_backups_of_all_releases_are_read() {
             u64::from_be_bytes(*digest(&SHA256, &body).as_ref().first_chunk().unwrap())
         )
     };
-    for format in 3..=5 {
+    for format in 3..=7 {
         let held: Value =
             serde_json::from_slice(&fs::read(path(format, "contents.json")).unwrap()).unwrap();
-        for queue in held["queues"].as_array().unwrap() {
+        // Format 7 lists them by name.
+        let by_name = held["queues"].as_object().into_iter().flat_map(|it| it.values());
+        for queue in by_name.chain(held["queues"].as_array().into_iter().flatten()) {
             let name = queue["name"].as_str().unwrap();
             let found = Value::from_iter(export(format, name).iter().map(hash));
             assert_eq!(

@@ -7,7 +7,7 @@ use ftqueue::testing::proto::{Batch, CommitRequest, NewItem, ReceiveRequest, Req
 use serde_json::{Value, json};
 
 use super::contents::{assert_has, assert_leases_count, contents_of, queues};
-use super::released::{RESTORED, SETTINGS, released, restore, time_since};
+use super::released::{RESTORED, Running, SETTINGS, released, time_since, with_backup};
 use crate::cluster::{Cluster, LIMIT};
 use crate::support::files::copy_folder;
 
@@ -24,7 +24,7 @@ async fn holds_all(cluster: &Cluster) {
         assert_has(&found, &held["queues"], "queues");
     }
 
-    let mut client = QueuesClient::new(cluster.replicas[2].channel().await);
+    let mut client = QueuesClient::new(cluster.replicas[1].channel().await);
     let commit = |queue: &str, item, request| CommitRequest {
         results: Vec::new(),
         pushes: vec![Batch { queue: queue.into(), items: vec![item], ..Batch::default() }],
@@ -67,26 +67,31 @@ async fn start(cluster: &mut Cluster) {
     }
 }
 
+/// The ports are fixed, so the two clusters run one after the other.
 #[tokio::test]
 async fn directories_open_whole() {
-    let mut cluster = Cluster::start_some(3, &[]);
-    for (replica, id) in cluster.replicas.iter_mut().zip([0, 1, 3]) {
-        (replica.id, replica.members) = (id, LIST.to_owned());
-        copy_folder(&released(&format!("format-4/r{id}")), &replica.data);
+    for running in Running::BOTH {
+        let mut cluster = Cluster::start_some(3, &[]);
+        for (replica, id) in cluster.replicas.iter_mut().zip([0, 1, 3]) {
+            (replica.id, replica.members) = (id, LIST.to_owned());
+            copy_folder(&released(&format!("format-4/r{id}")), &replica.data);
+        }
+        let mut cluster = running.of(cluster);
+        // The second start reads what this release has written, too.
+        start(&mut cluster).await;
+        queues(&mut QueuesClient::new(cluster.replicas[0].channel().await)).await;
+        cluster.kill_all().await;
+        start(&mut cluster).await;
+        holds_all(&cluster).await;
     }
-    // The second start reads what this release has written, too.
-    start(&mut cluster).await;
-    queues(&mut QueuesClient::new(cluster.replicas[0].channel().await)).await;
-    cluster.kill_all().await;
-    start(&mut cluster).await;
-    holds_all(&cluster).await;
 }
 
 #[tokio::test]
 async fn the_backup_is_restored_whole() {
-    let mut cluster = Cluster::start_some(3, &[]);
-    restore("format-4", &cluster);
-    cluster.start_all_with(&[RESTORED[0], ("FTQ_CLOCK_BEHIND", &time_since(THEN))]);
-    assert!(cluster.all_serve().await, "a port is in use");
-    holds_all(&cluster).await;
+    for running in Running::BOTH {
+        let mut cluster = with_backup("format-4", running);
+        cluster.start_all_with(&[RESTORED[0], ("FTQ_CLOCK_BEHIND", &time_since(THEN))]);
+        assert!(cluster.all_serve().await, "a port is in use");
+        holds_all(&cluster).await;
+    }
 }

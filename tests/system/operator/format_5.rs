@@ -9,14 +9,13 @@ use ftqueue::testing::proto::{
 use serde_json::{Value, json};
 
 use super::contents::{as_json, assert_has, assert_leases_count, contents_of, queues};
-use super::differences::assert_none_ever_differed;
 use super::released::{
-    RESTORED, SETTINGS, released, restore, time_since, until_the_format_has_changed,
+    RESTORED, Running, SETTINGS, assert_states_agree, time_since, until_the_format_has_changed,
+    with_backup, with_directories,
 };
 use crate::cluster::{Cluster, free_ports};
 use crate::http::port::Port;
 use crate::http::sqs;
-use crate::support::files::copy_folder;
 
 const OWN: [(&str, &str); 2] = [("FTQUEUE_MEMORY", "64MiB"), ("FTQUEUE_JOURNAL_KEEP", "1h")];
 /// The replicas' clocks show this. An hour later, the journal would drop its events.
@@ -52,7 +51,7 @@ async fn holds_all(cluster: &Cluster, port: &Port) {
         assert_has(&found, &held["queues"], "queues");
     }
 
-    let mut client = QueuesClient::new(cluster.replicas[2].channel().await);
+    let mut client = QueuesClient::new(cluster.replicas[1].channel().await);
     let again = PublishRequest {
         topic: "early.named".into(),
         items: vec![NewItem { body: "once".into(), ..Default::default() }],
@@ -72,7 +71,7 @@ async fn holds_all(cluster: &Cluster, port: &Port) {
     }
     assert_leases_count(&mut client, &held).await;
     assert_has(&seen_by_sqs(port), &held["sqs"], "sqs");
-    assert_none_ever_differed(cluster);
+    assert_states_agree(cluster);
 }
 
 /// The message of the SQS queue, with the queue's tags and settings.
@@ -91,36 +90,36 @@ fn seen_by_sqs(port: &Port) -> Value {
 
 #[tokio::test]
 async fn directories_open_whole() {
-    let mut cluster = Cluster::start_some(3, &[]);
-    for replica in &cluster.replicas {
-        copy_folder(&released(&format!("format-5/r{}", replica.id)), &replica.data);
+    for running in Running::BOTH {
+        let mut cluster = with_directories("format-5", running);
+        // The second start reads what this release has written, too.
+        start(&mut cluster, &SETTINGS).await;
+        until_the_format_has_changed(&cluster);
+        cluster.kill_all().await;
+        let port = start(&mut cluster, &SETTINGS).await;
+        for replica in &cluster.replicas {
+            let story = ListEventsRequest {
+                queue: "early".into(),
+                key: "window".into(),
+                oldest_first: true,
+                ..Default::default()
+            };
+            let mut monitor = MonitorClient::new(replica.channel().await);
+            let events = monitor.list_events(story).await.unwrap().into_inner().events;
+            assert_eq!(
+                Value::from_iter(events.into_iter().map(|it| it.kind)),
+                contents_of("format-5")["story"]
+            );
+        }
+        holds_all(&cluster, &port).await;
     }
-    // The second start reads what this release has written, too.
-    start(&mut cluster, &SETTINGS).await;
-    until_the_format_has_changed(&cluster);
-    cluster.kill_all().await;
-    let port = start(&mut cluster, &SETTINGS).await;
-    for replica in &cluster.replicas {
-        let story = ListEventsRequest {
-            queue: "early".into(),
-            key: "window".into(),
-            oldest_first: true,
-            ..Default::default()
-        };
-        let mut monitor = MonitorClient::new(replica.channel().await);
-        let events = monitor.list_events(story).await.unwrap().into_inner().events;
-        assert_eq!(
-            Value::from_iter(events.into_iter().map(|it| it.kind)),
-            contents_of("format-5")["story"]
-        );
-    }
-    holds_all(&cluster, &port).await;
 }
 
 #[tokio::test]
 async fn the_backup_is_restored_whole() {
-    let mut cluster = Cluster::start_some(3, &[]);
-    restore("format-5", &cluster);
-    let port = start(&mut cluster, &RESTORED).await;
-    holds_all(&cluster, &port).await;
+    for running in Running::BOTH {
+        let mut cluster = with_backup("format-5", running);
+        let port = start(&mut cluster, &RESTORED).await;
+        holds_all(&cluster, &port).await;
+    }
 }

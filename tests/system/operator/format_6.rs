@@ -9,10 +9,10 @@ use serde_json::{Value, json};
 use tonic::transport::Channel;
 
 use super::contents::{assert_has, contents_of, hash_of, queues};
-use super::differences::assert_none_ever_differed;
-use super::released::{RESTORED, SETTINGS, released, restore};
+use super::released::{
+    RESTORED, Running, SETTINGS, assert_states_agree, released, with_backup, with_directories,
+};
 use crate::cluster::Cluster;
-use crate::support::files::copy_folder;
 use crate::tool::run;
 
 async fn start(cluster: &mut Cluster, settings: &[(&str, &str)]) {
@@ -52,7 +52,7 @@ async fn holds_all(cluster: &Cluster) {
         }
         assert_has(&found, &held["queues"], "queues");
     }
-    let mut client = QueuesClient::new(cluster.replicas[2].channel().await);
+    let mut client = QueuesClient::new(cluster.replicas[1].channel().await);
     for queue in ["early", "late"] {
         assert_eq!(receive(&mut client, format!("{queue}-rate")).await, [3], "{queue}");
         assert_eq!(receive(&mut client, queue.into()).await, [0; 0], "{queue}");
@@ -61,28 +61,28 @@ async fn holds_all(cluster: &Cluster) {
         assert_eq!(acked.into_inner().lost, [0; 0], "{queue}");
         assert_eq!(receive(&mut client, queue.into()).await, [1], "{queue}");
     }
-    assert_none_ever_differed(cluster);
+    assert_states_agree(cluster);
 }
 
 #[tokio::test]
 async fn directories_open_whole() {
-    let mut cluster = Cluster::start_some(3, &[]);
-    for replica in &cluster.replicas {
-        copy_folder(&released(&format!("format-6/r{}", replica.id)), &replica.data);
+    for running in Running::BOTH {
+        let mut cluster = with_directories("format-6", running);
+        // The second start reads what this release has written, too.
+        start(&mut cluster, &SETTINGS).await;
+        cluster.kill_all().await;
+        start(&mut cluster, &SETTINGS).await;
+        holds_all(&cluster).await;
     }
-    // The second start reads what this release has written, too.
-    start(&mut cluster, &SETTINGS).await;
-    cluster.kill_all().await;
-    start(&mut cluster, &SETTINGS).await;
-    holds_all(&cluster).await;
 }
 
 #[tokio::test]
 async fn the_backup_is_restored_whole() {
-    let mut cluster = Cluster::start_some(3, &[]);
-    restore("format-6", &cluster);
-    start(&mut cluster, &RESTORED).await;
-    holds_all(&cluster).await;
+    for running in Running::BOTH {
+        let mut cluster = with_backup("format-6", running);
+        start(&mut cluster, &RESTORED).await;
+        holds_all(&cluster).await;
+    }
 }
 
 #[test]

@@ -12,6 +12,7 @@ mod durability;
 mod format_4;
 mod format_5;
 mod format_6;
+mod format_7;
 mod held;
 mod inspect;
 mod key_window;

@@ -11,6 +11,7 @@ use ftqueue::testing::proto::{
 use ring::digest::{SHA256, digest};
 use serde_json::{Value, json};
 
+use super::differences::assert_none_ever_differed;
 use crate::cluster::Cluster;
 use crate::pool::Pool;
 use crate::support::backlog::jobs::NONE_FAILS;
@@ -34,9 +35,55 @@ pub(super) fn time_since(then: &str) -> String {
     humantime::parse_rfc3339(then).unwrap().elapsed().unwrap_or_default().as_millis().to_string()
 }
 
-/// The result of a call at a replica.
-fn answer(cluster: &Cluster, id: usize, arguments: &[&str]) -> Value {
-    let (exit, object) = call(cluster, id, arguments);
+/// How many of three replicas run. The first one never starts if they are two.
+///
+/// Two serve all that was stored, but cannot finish the upgrade to this release.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Running {
+    All,
+    TwoOfThree,
+}
+
+impl Running {
+    pub(super) const BOTH: [Self; 2] = [Self::All, Self::TwoOfThree];
+
+    /// Forgets the replica that does not run. The others keep it in their list.
+    pub(super) fn of(self, mut cluster: Cluster) -> Cluster {
+        cluster.replicas.drain(..usize::from(self == Self::TwoOfThree));
+        cluster
+    }
+
+    fn in_cluster(cluster: &Cluster) -> Self {
+        if cluster.replicas.len() == 2 { Self::TwoOfThree } else { Self::All }
+    }
+}
+
+/// Replicas with the directories of a format. They are not started.
+pub(super) fn with_directories(format: &str, running: Running) -> Cluster {
+    let cluster = running.of(Cluster::start_some(3, &[]));
+    for replica in &cluster.replicas {
+        copy_folder(&released(&format!("{format}/r{}", replica.id)), &replica.data);
+    }
+    cluster
+}
+
+/// The same with its backup.
+pub(super) fn with_backup(format: &str, running: Running) -> Cluster {
+    let cluster = running.of(Cluster::start_some(3, &[]));
+    restore(format, &cluster);
+    cluster
+}
+
+/// A comparison of states ends only once all replicas have answered.
+pub(super) fn assert_states_agree(cluster: &Cluster) {
+    if Running::in_cluster(cluster) == Running::All {
+        assert_none_ever_differed(cluster);
+    }
+}
+
+/// The result of a call at a replica. `turn` goes round those that run.
+fn answer(cluster: &Cluster, turn: usize, arguments: &[&str]) -> Value {
+    let (exit, object) = call(cluster, turn % cluster.replicas.len(), arguments);
     assert_eq!(exit, 0, "{arguments:?}: {object}");
     object["result"].clone()
 }
@@ -120,21 +167,16 @@ async fn restart(cluster: &mut Cluster) {
 }
 
 /// A cluster that serves from the directories of a format.
-async fn opened(format: &str) -> Cluster {
-    let mut cluster = Cluster::start_some(3, &[]);
-    for (id, replica) in cluster.replicas.iter().enumerate() {
-        copy_folder(&released(&format!("{format}/r{id}")), &replica.data);
-    }
+async fn opened(format: &str, running: Running) -> Cluster {
+    let mut cluster = with_directories(format, running);
     // The first start ends in the middle, wherever each replica is then: what it leaves opens, too.
     cluster.start_all_with(&SETTINGS);
     restart(&mut cluster).await;
     cluster
 }
 
-/// The same from its backup.
-async fn restored(format: &str, replicas: usize) -> Cluster {
-    let mut cluster = Cluster::start_some(replicas, &[]);
-    restore(format, &cluster);
+/// Starts replicas that were restored from a backup.
+async fn restored(mut cluster: Cluster) -> Cluster {
     cluster.start_all_with(&RESTORED);
     assert!(cluster.all_serve().await, "a port is in use");
     cluster
@@ -142,8 +184,8 @@ async fn restored(format: &str, replicas: usize) -> Cluster {
 
 /// Fills the directories of a cluster from the backup of a format.
 pub(super) fn restore(format: &str, cluster: &Cluster) {
-    for (id, replica) in cluster.replicas.iter().enumerate() {
-        let (backup, id) = (released(&format!("{format}/all.backup")), id.to_string());
+    for replica in &cluster.replicas {
+        let (backup, id) = (released(&format!("{format}/all.backup")), replica.id.to_string());
         let (backup, data) = (backup.to_str().unwrap(), replica.data.to_str().unwrap());
         let words = ["restore", backup, "--id", &id, "--data", data, "--cluster-name", "next"];
         let ran = run(&words);
@@ -153,19 +195,23 @@ pub(super) fn restore(format: &str, cluster: &Cluster) {
 
 #[tokio::test]
 async fn directories_of_format_2_open_whole() {
-    let mut cluster = opened("format-2").await;
-    holds_all(&cluster);
-    restart(&mut cluster).await;
-    assert_eq!(answer(&cluster, 2, &["pop", "1"]), json!({ "item": 3 }));
+    for running in Running::BOTH {
+        let mut cluster = opened("format-2", running).await;
+        holds_all(&cluster);
+        restart(&mut cluster).await;
+        assert_eq!(answer(&cluster, 2, &["pop", "1"]), json!({ "item": 3 }));
+    }
 }
 
 #[tokio::test]
 async fn directories_of_format_3_open_whole() {
-    let mut cluster = opened("format-3").await;
-    // Now with segments of both formats.
-    answer(&cluster, 0, &["id", "7"]);
-    restart(&mut cluster).await;
-    holds_all_jobs(&cluster).await;
+    for running in Running::BOTH {
+        let mut cluster = opened("format-3", running).await;
+        // Now with segments of both formats.
+        answer(&cluster, 0, &["id", "7"]);
+        restart(&mut cluster).await;
+        holds_all_jobs(&cluster).await;
+    }
 }
 
 /// The cluster of a format, after it has grown to five and lost its first three replicas.
@@ -210,9 +256,11 @@ async fn released_items_outlast_a_backlog() {
 
 #[tokio::test]
 async fn released_backups_are_restored_whole() {
-    holds_all(&restored("format-2", 3).await);
-    holds_all_jobs(&restored("format-3", 3).await).await;
-    holds_all_options(&restored("format-4-rates", 3).await);
+    for running in Running::BOTH {
+        holds_all(&restored(with_backup("format-2", running)).await);
+        holds_all_jobs(&restored(with_backup("format-3", running)).await).await;
+        holds_all_options(&restored(with_backup("format-4-rates", running)).await);
+    }
 }
 
 /// What a command prints at a replica: its standard output and its standard error.
@@ -223,7 +271,7 @@ fn printed(cluster: &Cluster, id: usize, line: &str) -> (String, String) {
     (ran.out, ran.err)
 }
 
-fn objects(cluster: &Cluster, id: usize, line: &str) -> Vec<Value> {
+pub(super) fn objects(cluster: &Cluster, id: usize, line: &str) -> Vec<Value> {
     let (out, _) = printed(cluster, id, &format!("{line} --json"));
     out.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
@@ -255,34 +303,36 @@ fn holds_all_options(cluster: &Cluster) {
     assert!(objects(cluster, 0, "receive slow").is_empty());
 }
 
-/// Waits until each replica writes the format of this release.
+/// Waits until each replica writes the format of this release. Two of three stay at that of the previous release.
 pub(super) fn until_the_format_has_changed(cluster: &Cluster) {
+    let format = if Running::in_cluster(cluster) == Running::All { 8 } else { 7 };
+    let magic = [&b"FTQLOG\0"[..], &[format]].concat();
     for replica in &cluster.replicas {
-        wait_for("a segment of format 7", || {
+        wait_for(&format!("a segment of format {format}"), || {
             let files = fs::read_dir(&replica.data).unwrap().flatten();
             let mut contents = files.filter_map(|file| fs::read(file.path()).ok());
-            if contents.any(|it| it.starts_with(b"FTQLOG\0\x07")) {
-                Ok(())
-            } else {
-                Err(Value::Null)
-            }
+            if contents.any(|it| it.starts_with(&magic)) { Ok(()) } else { Err(Value::Null) }
         });
     }
 }
 
 #[tokio::test]
 async fn directories_of_format_4_open_whole_and_change_their_format() {
-    let mut cluster = opened("format-4-rates").await;
-    holds_all_options(&cluster);
-    until_the_format_has_changed(&cluster);
-    restart(&mut cluster).await;
-    holds_all_options(&cluster);
+    for running in Running::BOTH {
+        let mut cluster = opened("format-4-rates", running).await;
+        holds_all_options(&cluster);
+        until_the_format_has_changed(&cluster);
+        restart(&mut cluster).await;
+        holds_all_options(&cluster);
+    }
 }
 
 /// The backup's schedule is overdue, so this need not wait for a minute. A single replica raises the level before it fires.
 #[tokio::test]
 async fn a_firing_that_its_key_blocks_is_shown_as_skipped() {
-    let cluster = restored("format-4-rates", 1).await;
+    let cluster = Cluster::start_some(1, &[]);
+    restore("format-4-rates", &cluster);
+    let cluster = restored(cluster).await;
     let schedule = wait_for("a firing", || {
         let schedule = objects(&cluster, 0, "schedule list sync").remove(0);
         let has_fired = ["last_time_ms", "skipped"].iter().any(|key| !schedule[key].is_null());
