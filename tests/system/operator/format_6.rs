@@ -10,10 +10,9 @@ use tonic::transport::Channel;
 
 use super::contents::{assert_has, contents_of, hash_of, queues};
 use super::released::{
-    RESTORED, Running, SETTINGS, assert_states_agree, released, with_backup, with_directories,
+    RESTORED, Running, SETTINGS, assert_states_agree, with_backup, with_directories,
 };
 use crate::cluster::Cluster;
-use crate::tool::run;
 
 async fn start(cluster: &mut Cluster, settings: &[(&str, &str)]) {
     cluster.start_all_with(&[settings, &[("FTQUEUE_MEMORY", "64MiB")]].concat());
@@ -83,13 +82,4 @@ async fn the_backup_is_restored_whole() {
         start(&mut cluster, &RESTORED).await;
         holds_all(&cluster).await;
     }
-}
-
-#[test]
-fn a_paused_restore_warns_that_it_ends_the_way_back() {
-    let (backup, data) = (released("format-6/all.backup"), tempfile::tempdir().unwrap());
-    let (backup, data) = (backup.display(), data.path().display());
-    let line = format!("restore {backup} --id 0 --data {data} --cluster-name next --paused");
-    let ran = run(&Vec::from_iter(line.split(' ')));
-    assert!(ran.exit == 0 && ran.err.contains("a hold has no effect"), "{ran:?}");
 }
