@@ -396,6 +396,7 @@ impl Model {
         let all = batches.iter().enumerate().flat_map(|(batch, (_, items, _))| {
             items.iter().enumerate().map(move |(place, it)| (batch, it, place))
         });
+        let mut heirs = BTreeSet::new();
         for (batch, item, place) in all {
             let (name, new) = (batches[batch].0, item.options());
             let Some(key) = key_of(&new) else {
@@ -415,10 +416,9 @@ impl Model {
                 continue;
             }
             let is_own = line.is_some_and(|(id, line)| {
-                self.level >= Level::V0_7 && line.is_held_only_by(acked(id), key)
+                self.level >= Level::V0_7 && acks.len() == 1 && line.is_held_only_by(acked(id), key)
             });
             let is_skipped = line.is_some_and(|(_, line)| line.skips(&new));
-            self.hit("stored_despite_own_key", is_skipped && is_own);
             if is_skipped && !is_own
                 || stored.iter().any(|it| is_rival(it) && !both_replace(&it.1.options()))
             {
@@ -430,6 +430,14 @@ impl Model {
             let own =
                 |(id, _)| Some((id, *self.queues[&id].versions(&new, Some(false), None).first()?));
             let its = waiting.and_then(own);
+            let has_same_key = |(id, line): (QueueId, &Line)| {
+                line.settings.key_window == 0
+                    && acked(id).any(|it| key_of(&line.items[&it].options()) == Some(key))
+            };
+            if is_own && is_taken && line.is_some_and(has_same_key) {
+                heirs.insert((batch, place));
+            }
+            self.hit("stored_despite_own_key", is_skipped);
             self.hit("spared_by_publisher", its != waiting);
             self.hit("stored_beside_other_scope", is_shared && !is_taken && key.1.is_some());
             self.hit("stored_despite_kept_key", is_taken && waiting.is_none());
@@ -454,6 +462,10 @@ impl Model {
             self.at(id).admit(comes, goes, (*batch, leeway))?;
         }
         self.ack(acks);
+        for (batch, item, _) in stored.iter().filter(|it| heirs.contains(&(it.0, it.2))) {
+            let (line, options) = (self.line(batches[*batch].0)?, item.options());
+            line.free_key(key_of(&options).unwrap());
+        }
         for (queue, id) in replaced {
             self.queues.get_mut(&queue).unwrap().replace(id);
         }

@@ -54,6 +54,8 @@ pub(super) struct NewItem<'a> {
     /// If it has `replace`, from level 4 on.
     version: Option<Version>,
     verdict: Verdict,
+    /// Whether it continues the acked job. The key is then not kept yet: that would bar this item's retry.
+    takes_over_key: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -81,6 +83,12 @@ impl NewBatch<'_> {
     pub(super) fn versions(&self) -> impl Iterator<Item = (QueueId, &Version)> {
         let stored = self.items.iter().filter(|item| !item.is_skipped());
         stored.filter_map(|item| self.queue.zip(item.version.as_ref()))
+    }
+
+    /// The keys that its items take over from the acked job, with their queue.
+    pub(super) fn keys_taken_over(&self) -> impl Iterator<Item = (QueueId, Key)> {
+        let heirs = self.items.iter().filter(|item| item.takes_over_key && !item.is_skipped());
+        heirs.filter_map(|item| Some((self.queue?, item.key()?.0)))
     }
 
     /// The queue and the id of each item that it replaces.
@@ -114,10 +122,11 @@ impl Queues {
         batches
     }
 
-    /// Whether a new item has the key of a job that its call acks. That job's key must not end the chain.
-    fn continues_ack(&self, queue: QueueId, key: &Key, acks: &[Acked]) -> bool {
-        let mut keys = acks.iter().filter(|it| it.queue == queue).flat_map(|it| &it.key);
-        self.level >= Level::V0_7 && keys.any(|it| it.name == key.name && it.scope.meets(key.scope))
+    /// The key of the one job that a call acks, if a new item shares it. That key must not end the job's chain.
+    fn own_key<'a>(&self, queue: QueueId, key: &Key, acks: &'a [Acked]) -> Option<&'a Key> {
+        let [Acked { queue: its, key: Some(own), .. }] = acks else { return None };
+        let is_own = *its == queue && own.name == key.name && own.scope.meets(key.scope);
+        (is_own && self.level >= Level::V0_7).then_some(own)
     }
 
     /// Judges one item against its queue.
@@ -128,7 +137,13 @@ impl Queues {
         acks: &[Acked],
     ) -> NewItem<'a> {
         let options = Details::of(pushed).map(|(details, due)| (Box::new(details), due));
-        let mut item = NewItem { pushed, options, version: None, verdict: Verdict::Stored };
+        let mut item = NewItem {
+            pushed,
+            options,
+            version: None,
+            verdict: Verdict::Stored,
+            takes_over_key: false,
+        };
         if let Some((key, true)) = item.key().filter(|_| self.level >= Level::V0_5) {
             item.version = Some(Version { key, topic: pushed.options().topic });
         }
@@ -137,8 +152,13 @@ impl Queues {
         } else if let Some((key, replaces)) = item.key()
             && let Some((id, queue)) = queue.and_then(|id| self.queues.get_key_value(&id))
             && queue.is_taken(&key, replaces)
-            && !(self.continues_ack(*id, &key, acks) && !queue.has_waiting_holder(&key))
         {
+            if let Some(own) = self.own_key(*id, &key, acks)
+                && !queue.has_waiting_holder(&key)
+            {
+                item.takes_over_key = *own == key && queue.settings().keeps_acked_keys();
+                return item;
+            }
             let replaced = replaces.then(|| queue.replaceable(&key)).flatten();
             item.verdict = match (replaced, &item.version) {
                 (None, Some(_))

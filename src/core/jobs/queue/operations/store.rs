@@ -125,6 +125,9 @@ impl Queues {
     pub(super) fn carry_out(&mut self, acks: &[u64], plan: Plan<'_>) -> Outcome {
         let Plan { batches: plan, replaced, needed } = plan;
         self.ack(acks);
+        for (id, key) in plan.iter().flat_map(|batch| batch.new.keys_taken_over()) {
+            self.change(id, |queue, _| queue.with_work(|work, _| work.indexes.free_key(&key)));
+        }
         for (queue, item) in replaced {
             self.remove_items(queue, &[item], EventKind::Replaced);
         }

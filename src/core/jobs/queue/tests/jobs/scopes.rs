@@ -107,7 +107,15 @@ fn a_job_holds_its_key_against_others_but_not_against_its_own_follow_up() {
                 vec![Batch { queue: "q".into(), items: ["a", "a", "b"].map(follow_up).into() }];
             call(queues, JobOp::Commit { acks, pushes }).unwrap();
             assert_eq!(push_with(queues, "q", &[keyed("a")]), [0]);
-            assert_eq!(receive(&mut again(queues), "q", 9, None).len(), stored, "{changes:?}");
+            let leases = Vec::from_iter(receive(queues, "q", 9, None).iter().map(|it| it.lease));
+            assert_eq!(leases.len(), stored, "{changes:?}");
+            if stored > 0 {
+                // The chain has not succeeded yet, so its dead job is no duplicate.
+                let dies = JobOp::Release { leases, as_what: Released::Dead, error: "".into() };
+                call(queues, dies).unwrap();
+                call(queues, JobOp::Retry { queue: "q".into(), ids: Vec::new() }).unwrap();
+                assert_eq!(receive(&mut again(queues), "q", 9, None).len(), 1, "{changes:?}");
+            }
         }
     }
 }
