@@ -68,43 +68,44 @@ impl Caller {
 
     /// Whether it has the right on the queue or the topic of this name.
     pub(crate) fn has(&self, right: Right, queue: &str) -> bool {
-        self.admin || self.grants(right).iter().any(|grant| grant.covers(queue))
+        self.admin || self.grants(right).any(|grant| grant.covers(queue))
     }
 
     /// Whether it has the right on every topic that a pattern matches.
     pub(super) fn has_on_whole(&self, right: Right, pattern: &TopicPattern) -> bool {
         let Some(prefix) = pattern.prefix() else { return self.has(right, pattern.as_str()) };
-        self.admin || self.grants(right).iter().any(|grant| grant.covers_prefix(prefix))
+        self.admin || self.grants(right).any(|grant| grant.covers_prefix(prefix))
     }
 
     /// Whether it has the right on all queues.
     pub(crate) fn has_on_all(&self, right: Right) -> bool {
         self.admin
             || self.backup && right == Right::Backup
-            || self.grants(right).iter().any(Grant::covers_all)
+            || self.grants(right).any(Grant::covers_all)
     }
 
     /// The queues that the file lists for the right.
     pub(crate) fn patterns(&self, right: Right) -> impl Iterator<Item = Pattern<'_>> {
-        self.grants(right).iter().flat_map(Grant::patterns)
+        self.grants(right).flat_map(Grant::patterns)
     }
 
-    fn grants(&self, right: Right) -> &[Grant] {
-        let [push, work, manage, signal, read, monitor, publish, subscribe] = &self.grants;
-        std::slice::from_ref(match right {
-            Right::Push => push,
-            Right::Work => work,
-            Right::Read => read,
-            Right::Manage => manage,
-            Right::Signal => signal,
-            Right::Publish => publish,
-            Right::Subscribe => subscribe,
-            Right::Monitor => monitor,
-            Right::Any => return &self.grants[..6],
-            Right::OnJobs => return &self.grants[..5],
-            Right::Figures => return &self.grants[4..6],
-            Right::Backup | Right::Admin => return &[],
-        })
+    fn grants(&self, right: Right) -> impl Iterator<Item = &Grant> {
+        let places: &[usize] = match right {
+            Right::Push => &[0],
+            Right::Work => &[1],
+            Right::Manage => &[2],
+            Right::Signal => &[3],
+            Right::Read => &[4],
+            Right::Monitor => &[5],
+            Right::Publish => &[6],
+            Right::Subscribe => &[7],
+            Right::Any => &[0, 1, 2, 3, 4, 5],
+            Right::OnJobs => &[0, 1, 2, 3, 4],
+            Right::Figures => &[4, 5],
+            Right::Outcomes => &[1, 4],
+            Right::Backup | Right::Admin => &[],
+        };
+        places.iter().map(|place| &self.grants[*place])
     }
 
     /// Makes a request name this caller's own, so that no other caller can get its answer or use up its number.

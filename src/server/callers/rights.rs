@@ -28,6 +28,8 @@ pub(crate) enum Right {
     OnJobs,
     /// `Monitor` or `Read`.
     Figures,
+    /// `Read` or `Work`: what became of a child.
+    Outcomes,
     /// Publish to a topic.
     Publish,
     /// Have a queue get a topic's items.
@@ -60,7 +62,8 @@ impl Right {
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Push => "push",
-            Self::Work => "work",
+            // A worker of 0.6.0 waits for `work`, but lets its job die for any other right.
+            Self::Work | Self::Outcomes => "work",
             Self::Read => "read",
             Self::Monitor | Self::Figures => "monitor",
             Self::Manage => "manage",

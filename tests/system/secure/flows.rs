@@ -241,6 +241,11 @@ async fn push_starts_a_child_but_its_result_needs_read_or_work() {
         let by_id = list_results_request::By::Job(JobId { queue: "flows".into(), id });
         assert_eq!(list(lead, by_lease.clone()).await.unwrap_err(), denied);
         assert_eq!(list(viewer, by_id).await.unwrap_err(), denied);
+        // A worker of 0.6.0 then waits. For any other right, it would let the parent die.
+        let request = ListResultsRequest { by: Some(by_lease.clone()), ..Default::default() };
+        let refusal = lead.call("ftqueue.v1.Queues/ListResults", &request.encode_to_vec()).await;
+        let info = tonic_types::StatusExt::get_details_error_info(&refusal.unwrap_err()).unwrap();
+        assert_eq!([&info.metadata["right"], &info.metadata["queue"]], ["work", "parts"]);
         for caller in [reader, both] {
             assert_eq!(list(caller, by_lease.clone()).await.unwrap(), body);
         }

@@ -93,6 +93,7 @@ impl fmt::Display for Denial {
                     Right::Backup => write!(f, "caller {caller} lacks the right admin or {name}"),
                     Right::Any => write!(f, "caller {caller} has no right on queue {queue}"),
                     Right::OnJobs => write!(f, "caller {caller} has no right on the jobs of queue {queue}"),
+                    Right::Outcomes => write!(f, "caller {caller} lacks the right read or work on queue {queue}, which a child's result needs"),
                     Right::Figures => write!(f, "caller {caller} lacks the right monitor or read on queue {queue}"),
                     _ => write!(f, "caller {caller} lacks the right {name} on {} {queue}", right.subject()),
                 }

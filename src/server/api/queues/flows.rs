@@ -145,18 +145,14 @@ pub(super) async fn first_failure(
     viewer: Viewer,
 ) -> Result<Option<proto::Failure>, Failure> {
     let found = replica.read(move |it| it.first_failure(&whose)).await.map_err(Failure::Refused)?;
-    Ok(found.filter(|it| sees_outcomes(&viewer, &it.queue)).map(failure))
+    Ok(found.filter(|it| viewer.has(Right::Outcomes, &Name::from(&*it.queue))).map(failure))
 }
 
 /// The queue of the first child whose result the viewer must not see. The results must have their bodies.
 pub(super) fn hidden_source<'a>(page: &'a ResultPage, viewer: &Viewer) -> Option<&'a str> {
     let mut sources = page.results.iter().filter_map(|(_, result)| result.source());
-    sources.find(|queue| !sees_outcomes(viewer, queue))
-}
-
-/// `push` starts a child, but does not show what became of it.
-fn sees_outcomes(viewer: &Viewer, queue: &str) -> bool {
-    [Right::Read, Right::Work].into_iter().any(|it| viewer.has(it, &Name::from(queue)))
+    let queue = sources.find(|queue| !viewer.has(Right::Outcomes, &Name::from(*queue)))?;
+    Some(if viewer.has(Right::Any, &Name::from(queue)) { queue } else { "(the child's)" })
 }
 
 pub(super) fn children(

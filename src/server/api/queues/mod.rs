@@ -470,7 +470,7 @@ impl Queues for QueuesService {
         bodies::complete_results(self.executor.replica(), &mut page.results, reservation.left())
             .await?;
         if let Some(queue) = flows::hidden_source(&page, &asked.viewer()) {
-            return Err(self.executor.denial(&asked, "ListResults", queue, Right::Read).into());
+            return Err(self.executor.denial(&asked, "ListResults", queue, Right::Outcomes).into());
         }
         Ok(reservation
             .respond(ListResultsResponse { first_failure, ..flows::page(*page, sequence) }))

@@ -11,7 +11,7 @@ from typing import Any, TypeVar
 from .._plain import failure, flows
 from .._plain.session import Session
 from .._plain.steps import Steps, Wait, run
-from ..errors import Error, Full, LeaseLost
+from ..errors import Denied, Error, Full, LeaseLost
 from ..values import Item, Progress, ResultPage, Saved
 
 log = logging.getLogger("ftqueue")
@@ -76,7 +76,19 @@ class Saver:
             self._sending.release()
 
     def results(self, after: int) -> Steps[ResultPage]:
-        page = yield from self._persist(lambda: flows.list_results(self._session, self._item, after=after), 0)
+        """Raises `Denied` at once for a missing permission: a grant can take days, so the job leaves its slot."""
+
+        def listed() -> Steps[ResultPage | Denied]:
+            try:
+                return (yield from flows.list_results(self._session, self._item, after=after))
+            except Denied as error:
+                if error.code != "PERMISSION_DENIED":
+                    raise
+                return error
+
+        page: ResultPage | Denied = yield from self._persist(listed, 0)
+        if isinstance(page, Denied):
+            raise page
         self.children = page.children
         return page
 
