@@ -92,11 +92,12 @@ impl Service {
         cluster.levels().filter(|(_, told)| is_below(*told)).map(|(id, _)| id).collect()
     }
 
-    /// Whether the upgrade is known to be unfinished. A replica that is behind cannot know that, and follows this release.
+    /// Whether the upgrade is known to be unfinished. If only a silent replica speaks for that, one that is behind cannot know it.
     pub(super) fn keeps_previous_rules(&self, cluster: &impl Cluster) -> bool {
-        self.reached_level() == Level::PREVIOUS
-            && cluster.is_caught_up()
-            && lowest(cluster.levels()) < Level::HIGHEST
+        let is_below = |told: Option<Level>| {
+            told.map_or_else(|| cluster.is_caught_up(), |it| it < Level::HIGHEST)
+        };
+        self.reached_level() == Level::PREVIOUS && cluster.levels().any(|(_, told)| is_below(told))
     }
 
     /// Why an operation has to wait for an upgrade, if it does.
@@ -125,7 +126,7 @@ impl Service {
             let names: Vec<String> = waiting_for.iter().map(|id| id.0.to_string()).collect();
             format!(
                 "the upgrade to {release} must finish first: start these replicas with {release} or later, and without a hold of \
-                 that upgrade: {}",
+                 that upgrade: {}. If they are gone for good, restart this replica",
                 names.join(", ")
             )
         };
