@@ -30,14 +30,12 @@ impl Check {
         let proto::Subscription { queue, pattern, lossy } =
             request.subscription.unwrap_or_default();
         let queue = self.name("subscription.queue", queue);
+        let pattern = self.pattern("subscription.pattern", pattern);
         // Such a subscription would get no event, in silence.
-        if pattern.split('.').any(|part| ["#", ">", "+"].contains(&part)) {
-            self.wrong(
-                "subscription.pattern",
-                "has a wildcard of another broker: the only one is * at the end, as in order.*",
-            );
+        if let Some(why) = pattern.warning() {
+            self.wrong("subscription.pattern", format!("is refused: {why}"));
         }
-        JobOp::Subscribe { queue, pattern: self.pattern("subscription.pattern", pattern), lossy }
+        JobOp::Subscribe { queue, pattern, lossy }
     }
 
     pub(super) fn unsubscribe(&mut self, request: proto::UnsubscribeRequest) -> JobOp {
