@@ -116,7 +116,7 @@ def test_wrong_and_overlapping_patterns_fail_at_the_decorator(topics):
     app = ftqueue.App(name="shop")
     app.task(lambda job: None, name="first", topics="order.*")
     app.task(lambda job: None, name="beside", topics=["order", "orders.*"])
-    with pytest.raises(ValueError, match="another queue|only at its end|1 to 100 bytes"):
+    with pytest.raises(ValueError, match="another queue|no wildcard but|1 to 100 bytes"):
         app.task(lambda job: None, name="second", topics=topics)
 
 

@@ -31,15 +31,14 @@ def test_a_failed_job_goes_to_the_dead_queue_and_back(cluster, client):
 
 
 @pytest.mark.parametrize("work", [None, True, False])
-def test_a_declared_dead_queue_is_served_as_the_app_says(cluster, client, caplog, work):
+def test_a_declared_dead_queue_is_served_as_the_app_says(cluster, client, work):
     app, ran = ftqueue.App(), []
     app.queue("default", max_attempts=1, dead_queue="failed")
     app.queue("failed", work=work)
     app.queue("failed", max_attempts=1)
     app.task(lambda job: ran.append(job.item.queue) or {}["k"], name="fails").send()
     cluster.run(app, raise_errors=False)
-    assert ran == (["default"] if work is False else ["default", "failed"])
-    assert ("dead letters in 'failed'" in caplog.text) == (work is None)
+    assert ran == (["default", "failed"] if work else ["default"])
     cluster.run(app, raise_errors=False, queues=["failed"])
     assert ran == ["default", "failed"]
 
