@@ -116,6 +116,16 @@ impl Failure {
         Self::of_this_side(cause, Code::Cancelled, "INTERRUPTED", message)
     }
 
+    /// The request was not sent, because it is a mistake.
+    pub(super) fn invalid(message: &str) -> Self {
+        Self::of_this_side(
+            FailureCause::NotSent,
+            Code::InvalidArgument,
+            "FIELD_OUT_OF_RANGE",
+            message.to_owned(),
+        )
+    }
+
     /// The replica's answer makes no sense.
     pub(crate) fn bad_answer(message: &str) -> Self {
         Self::of_this_side(FailureCause::Replica, Code::Internal, "BAD_ANSWER", message.to_owned())

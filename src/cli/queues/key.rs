@@ -4,7 +4,6 @@ use std::io;
 use std::time::Duration;
 
 use clap::Args;
-use ring::digest::{SHA256, digest};
 use serde_json::json;
 
 use super::bulk::refused;
@@ -14,9 +13,7 @@ use super::{Caller, interruptible, named, names};
 use crate::cli::exit::Exit;
 use crate::cli::output::paste::quoted_visibly;
 use crate::client::{CallError, Client, KeyInfo};
-use crate::model::operation::work::limits::MAX_NAME;
-use crate::model::text::{hex, shown_apart};
-use crate::net::proto::NewItem;
+use crate::model::text::shown_apart;
 
 /// The arguments of `key`.
 #[derive(Args, Debug)]
@@ -132,19 +129,6 @@ async fn free_and_show(caller: &Caller, arguments: &KeyArguments) -> io::Result<
             .hint(&format!("check the name: `ftqueue events {name} --key {key}` shows the tasks"));
     }
     Ok(exit)
-}
-
-/// The scope of a job's key, as the cluster gives it. Empty if it has none.
-pub(super) fn scope_of(item: &NewItem, topic: Option<&str>) -> String {
-    let task = item.headers.get("task").map(String::as_str);
-    let named = Some(&*item.key_scope).filter(|it| !it.is_empty()).or(topic).or(task);
-    match named.unwrap_or_default() {
-        name if name.len() <= MAX_NAME => name.to_owned(),
-        name => {
-            let hash = hex(digest(&SHA256, name.as_bytes()).as_ref());
-            format!("{}#{hash}", &name[..name.floor_char_boundary(MAX_NAME - hash.len() - 1)])
-        }
-    }
 }
 
 /// What holds a key, in words. None if it is free.

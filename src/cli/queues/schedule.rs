@@ -12,7 +12,7 @@ use serde_json::json;
 use tokio::task::spawn_blocking;
 
 use super::json::{ScheduleRecord, since_1970};
-use super::key::{NO_SCOPE, scope_of};
+use super::key::NO_SCOPE;
 use super::options::{ItemArguments, short_text};
 use super::schedule_body::BodyArguments;
 use super::tables::table;
@@ -24,6 +24,7 @@ use crate::cli::output::paste::quoted_visibly;
 use crate::client::{CallError, Client, NewJob, NewSchedule, Schedule};
 use crate::core::jobs::cron::{NEVER, Timetable, is_interval, zone_warning};
 use crate::model::text::{shown, shown_apart};
+use crate::server::api::offline::scope_of;
 
 /// How many queues are asked about at a time. Each call waits for the disks.
 pub(in crate::cli) const AT_ONCE: usize = 16;

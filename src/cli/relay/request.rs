@@ -37,7 +37,8 @@ pub(super) async fn send(client: &Client, claim: &Claim, rows: Vec<Row>) -> Sent
         (_, queue) => Commit::default().send(queue, jobs),
     };
     let own = rows.first().and_then(|row| Some((row.request_id.clone()?, row.refusals)));
-    let Err(error) = client.named(name(&claim.batch, own.as_ref())).commit(commit).await else {
+    let Err(error) = client.named(name(&claim.batch, own.as_ref())).commit_stored(commit).await
+    else {
         let refused = own.filter(|(_, refusals)| *refusals > 0);
         return sent(Change::Delete { refused }, None);
     };

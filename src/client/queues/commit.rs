@@ -2,7 +2,7 @@
 
 use super::NewJob;
 use crate::client::{Answered, CallError, Called, Client, Named};
-use crate::net::proto::{Batch, CommitRequest, CommitResponse, NewResult};
+use crate::net::proto::{Batch, CommitRequest, CommitResponse, NewItem, NewResult};
 
 /// Leases to ack and jobs to send, all or nothing. So a pipeline neither loses nor doubles a stage.
 ///
@@ -79,6 +79,10 @@ impl Commit {
         self.0.acks.is_empty() && self.0.pushes.is_empty()
     }
 
+    fn items(&self) -> impl Iterator<Item = &NewItem> {
+        self.0.pushes.iter().flat_map(|batch| &batch.items)
+    }
+
     /// How many jobs get an id in the answer.
     fn jobs(&self) -> usize {
         self.0
@@ -99,6 +103,7 @@ impl Client {
     /// children, `SIBLINGS_NOT_ALLOWED`, or one of [`Self::send_jobs`] and
     /// [`Self::publish`]. After a refusal the other leases still count.
     pub async fn commit(&self, commit: Commit) -> Result<Answered<Vec<u64>>, CallError> {
+        self.check_ages(commit.items())?;
         let jobs = commit.jobs();
         ids(self.call(commit.0).await, jobs)
     }
@@ -110,6 +115,15 @@ impl Named<'_> {
     /// # Errors
     /// As [`Client::commit`], and `REQUEST_REUSED` or `REQUEST_FORGOTTEN`.
     pub async fn commit(self, commit: Commit) -> Result<Answered<Vec<u64>>, CallError> {
+        self.client.check_ages(commit.items())?;
+        self.commit_stored(commit).await
+    }
+
+    /// The same for stored jobs, which another program can have sent under this name. Only the cluster may refuse those.
+    pub(crate) async fn commit_stored(
+        self,
+        commit: Commit,
+    ) -> Result<Answered<Vec<u64>>, CallError> {
         let jobs = commit.jobs();
         ids(self.call(commit.0).await, jobs)
     }

@@ -80,7 +80,8 @@ impl NewJob {
     }
 
     /// It is removed this long after it is sent, unless a worker has it then: 1 s to 366 days. Not together with
-    /// [`Self::ttl`]. The queue's [`max_age`](crate::QueueUpdate::max_age) holds too.
+    /// [`Self::ttl`]. The queue's [`max_age`](crate::QueueUpdate::max_age) holds too. The job of a task is refused if it
+    /// would be removed before it is due.
     #[must_use]
     pub fn max_age(mut self, age: Duration) -> Self {
         self.0.max_age = Some(duration(age));

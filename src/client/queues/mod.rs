@@ -1,5 +1,6 @@
 //! Work queues: the calls of `ftqueue.v1.Queues`, with the same tries, names and timeouts as the others.
 
+mod ages;
 mod causes;
 mod commit;
 mod find;
@@ -23,6 +24,7 @@ mod walk;
 
 use std::time::{Duration, SystemTime};
 
+pub(crate) use self::ages::is_removed_first;
 pub use self::commit::Commit;
 pub use self::find::{Cause, Change, Filter, Selection};
 pub use self::jobs::{Job, JobSource, NewJob, ReceiveOptions, Received};
@@ -82,6 +84,7 @@ impl Client {
         items: impl IntoIterator<Item = I>,
     ) -> Result<Answered<Vec<u64>>, CallError> {
         let request = push_request(queue, items);
+        self.check_ages(&request.items)?;
         let count = request.items.len();
         self.call(request).await.typed(|answer| ids(answer, count))
     }
@@ -238,6 +241,7 @@ impl Named<'_> {
         items: impl IntoIterator<Item = I>,
     ) -> Result<Answered<Vec<u64>>, CallError> {
         let request = push_request(queue, items);
+        self.client.check_ages(&request.items)?;
         let count = request.items.len();
         let called: Called<PushResponse> = self.call(request).await;
         called.typed(|answer| ids(answer, count))

@@ -141,6 +141,7 @@ impl Client {
     /// # Errors
     /// A [`CallError`]. Its reason is `LEASE_LOST`, `WRONG_VERSION`, or one of [`Self::send_jobs`].
     pub async fn save(&self, save: Save) -> Result<Answered<Children>, CallError> {
+        self.check_ages(save.0.children.iter().flat_map(|batch| &batch.items))?;
         let called = self.call(save.0).await;
         called.typed(|answer| Some(answer.children.unwrap_or_default().into()))
     }

@@ -89,7 +89,9 @@ impl Client {
         topic: &str,
         jobs: impl IntoIterator<Item = I>,
     ) -> Result<Answered<Published>, CallError> {
-        self.call(publish_request(topic, jobs)).await.typed(|answer| Some(published(answer)))
+        let request = publish_request(topic, jobs);
+        self.check_ages(&request.items)?;
+        self.call(request).await.typed(|answer| Some(published(answer)))
     }
 
     /// Gives a queue the jobs that are published from now on, and says whether it did not have this pattern before. Creates the
@@ -157,7 +159,9 @@ impl Named<'_> {
         topic: &str,
         jobs: impl IntoIterator<Item = I>,
     ) -> Result<Answered<Published>, CallError> {
-        self.call(publish_request(topic, jobs)).await.typed(|answer| Some(published(answer)))
+        let request = publish_request(topic, jobs);
+        self.client.check_ages(&request.items)?;
+        self.call(request).await.typed(|answer| Some(published(answer)))
     }
 }
 

@@ -183,6 +183,7 @@ impl Saver {
             true => BRIEFLY,
             false => WAIT_FOR_SPACE,
         };
+        self.worker.client.check_ages(save.children.iter().flat_map(|batch| &batch.items))?;
         let call = || async { self.worker.client.call(save.clone()).await.typed(Some) };
         self.insist(patience, |_| false, call).await
     }

@@ -230,3 +230,19 @@ async fn a_time_limit_during_an_outage_repeats_no_finished_step() {
     is_set(&has_ended).await;
     assert_eq!(*payments.borrow(), 1);
 }
+
+#[tokio::test]
+async fn a_chain_goes_on_though_its_queue_keeps_its_key() {
+    let (_cluster, client) = start().await;
+    let keeps = ftqueue::QueueUpdate::default().keep_keys(Duration::from_secs(3_600));
+    client.update_queue("top", keeps).await.unwrap();
+    client.send_jobs("top", [part(0).key("chain")]).await.unwrap();
+    work(&client, &["top"], async |job: Flow| {
+        match job.arguments::<Value>()?["n"].as_u64().unwrap() {
+            2 => job.then("out", ["2"]),
+            n => job.then("top", [part(n + 1).key("chain")]),
+        }
+        Ok(Value::Null)
+    });
+    assert_eq!(output(&client).await, 2);
+}

@@ -1,6 +1,8 @@
 //! Jobs that are sent, but would never run; and the scopes of keys.
 
-use ftqueue::Target;
+use std::time::Duration;
+
+use ftqueue::{Commit, NewJob, Target};
 
 use super::*;
 
@@ -44,7 +46,7 @@ async fn a_replace_that_is_skipped_says_that_the_holder_lacks_it() {
 
 #[tokio::test]
 async fn a_delay_beyond_the_max_age_is_refused() {
-    let (cluster, _) = start().await;
+    let (cluster, client) = start().await;
     quietly(&cluster, &["set q --create --max-age 1h", "send q x --delay 59m"]);
     tells(
         &cluster,
@@ -54,6 +56,15 @@ async fn a_delay_beyond_the_max_age_is_refused() {
     );
     tells(&cluster, "send q x --delay 2m --max-age 1m", 2, &["removed before it is due", "--ttl"]);
     tells(&cluster, "send q x --delay 2h --json", 1, &["nothing was sent"]);
+    let minute = Duration::from_secs(60);
+    let job = NewJob::task("t", json!({})).delay(2 * minute).max_age(minute);
+    for error in [
+        client.send_jobs("q", [job.clone()]).await.unwrap_err(),
+        client.publish("t", [job.clone()]).await.unwrap_err(),
+        client.commit(Commit::default().send("q", [job])).await.unwrap_err(),
+    ] {
+        has(error.message(), &["removed before it is due"]);
+    }
     assert_eq!(bodies(&cluster, "q"), json!(["x"]));
 }
 

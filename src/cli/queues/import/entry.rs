@@ -13,14 +13,13 @@ use super::origins::Origin;
 use super::task;
 use crate::cli::flags::arguments::{duration, positive_duration};
 use crate::cli::queues::json::since_1970;
-use crate::cli::queues::key::scope_of;
 use crate::cli::queues::options::time;
-use crate::client::ItemState;
+use crate::client::{ItemState, is_removed_first};
 use crate::model::operation::work::is_topic;
 use crate::model::operation::work::limits::{LATEST, MAX_AHEAD, MAX_NAME};
 use crate::model::text::beginning;
-use crate::net::proto::{NewItem, length};
-use crate::server::api::offline::check_item;
+use crate::net::proto::NewItem;
+use crate::server::api::offline::{check_item, scope_of};
 
 /// What `export` and `peek --json` tell of a job's past. A new job has none.
 const IGNORED: [&str; 11] = [
@@ -170,9 +169,7 @@ impl Entry {
             entry.item.key_scope.clear();
         }
         // An event keeps the scope of its topic, even if it is imported without that.
-        if !entry.item.key.is_empty() {
-            entry.item.key_scope = scope_of(&entry.item, entry.topic.as_deref());
-        }
+        entry.item.key_scope = scope_of(&entry.item, entry.topic.as_deref());
         entry.check().map(|()| entry)
     }
 
@@ -184,9 +181,7 @@ impl Entry {
             return Err("it has both \"remove_time_ms\" and \"max_age\": give one of them".into());
         }
         let now = SystemTime::now();
-        let due = self.item.due_time.and_then(|it| SystemTime::try_from(it).ok());
-        let wait = self.item.delay.and_then(length).or_else(|| due?.duration_since(now).ok());
-        if wait.zip(self.item.max_age.and_then(length)).is_some_and(|(wait, age)| wait >= age) {
+        if is_removed_first(&self.item) {
             return Err("it would be removed before it is due: \"max_age\" counts from now, and \"ttl\" from the due time".into());
         }
         check_item(self.to_push(now, now, false).as_ref().unwrap_or(&self.item))
@@ -250,6 +245,10 @@ impl Entry {
             let left = time.duration_since(now).map_err(|_| Skip::Expired)?;
             let seconds = (left.as_secs() + 1).min(MAX_AHEAD / 1_000);
             item.max_age = Duration::from_secs(seconds).try_into().ok();
+            // A kept result looks the same, but has no task.
+            if is_removed_first(&item) && item.headers.contains_key("task") {
+                return Err(Skip::Expired);
+            }
         }
         Ok(item)
     }

@@ -9,12 +9,13 @@ use tokio::time::timeout;
 
 use super::{Input, Target, mistakes};
 use crate::cli::exit::Exit;
-use crate::cli::queues::key::{holders, scope_of};
+use crate::cli::queues::key::holders;
 use crate::cli::queues::{jobs, named, print, queue_name, tell};
 use crate::client::{Client, NewJob, push_request};
 use crate::model::text::shown_apart;
 use crate::net::proto::PushRequest;
 use crate::net::proto::PushResponse;
+use crate::server::api::offline::scope_of;
 
 /// How long the question for a key's holder may take.
 const FOR_HOLDER: Duration = Duration::from_secs(1);

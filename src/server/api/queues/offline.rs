@@ -1,7 +1,7 @@
 //! The API's checks and answers without a replica. So `export` and `import` treat a file exactly as a cluster would.
 
 use super::request::Check;
-use super::{response, times};
+use super::{response, scopes, times};
 use crate::model::operation::work::Item;
 use crate::model::operation::work::filter::Filter;
 use crate::net::proto;
@@ -25,6 +25,12 @@ pub(crate) fn check_item(item: &proto::NewItem) -> Result<(), String> {
     let mut check = Check::default();
     check.item(item, times::now(), None, str::to_owned);
     finish(check)
+}
+
+/// The scope that a replica gives to an item's key. Empty if it has none.
+pub(crate) fn scope_of(item: &proto::NewItem, topic: Option<&str>) -> String {
+    let implied = scopes::implied(item, topic.map(Into::into).as_ref());
+    implied.as_deref().unwrap_or(&item.key_scope).to_owned()
 }
 
 /// An item as callers get it.
