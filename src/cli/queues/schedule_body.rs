@@ -8,14 +8,9 @@ use std::os::unix::ffi::OsStringExt as _;
 use std::os::unix::fs::FileTypeExt as _;
 
 use clap::Args;
-use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use rustix::io::ioctl_fionread;
 
 use super::tell;
 use crate::model::operation::work::limits::MAX_SCHEDULED;
-
-/// How long an open pipe can be silent before it counts as that of `ssh` or a CI runner, which has no body.
-const FOR_INPUT: Timespec = Timespec { tv_sec: 1, tv_nsec: 0 };
 
 /// Where the body comes from.
 #[derive(Args, Debug)]
@@ -44,18 +39,9 @@ impl BodyArguments {
         let is_whole_file = kind.is_file() && input.stream_position()? == 0;
         if !self.stdin && !is_whole_file {
             if kind.is_file() || kind.is_fifo() || kind.is_socket() {
-                let cure = "pass --stdin to read it, or '' as BODY";
-                let has_answered =
-                    poll(&mut [PollFd::new(&input, PollFlags::IN)], Some(&FOR_INPUT))? > 0;
-                if ioctl_fionread(&input)? > 0 {
-                    return Ok(Err(format!(
-                        "BODY is missing, and standard input has bytes: {cure}"
-                    )));
-                } else if !has_answered {
-                    tell(&format!(
-                        "warning: the body is empty, and standard input is not read: {cure}"
-                    ));
-                }
+                tell(
+                    "warning: the body is empty, and standard input is not read: pass --stdin to read it, or '' as BODY",
+                );
             }
             return Ok(Ok(Vec::new()));
         }

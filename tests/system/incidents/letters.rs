@@ -44,13 +44,6 @@ async fn dead_letters_are_seen_from_both_queues() {
     assert!(job["id"] == 2 && job["state"] == "dead" && job["dead_letter"]["id"] == 4, "{job}");
     let (out, err) = said(&cluster, "peek q --state dead --limit 1");
     assert!(out.contains("now in failed, job 3") && err.contains("there are more"), "{out}{err}");
-    for line in ["retry q", "purge q --state dead --yes"] {
-        let (out, err) = said(&cluster, line);
-        assert!(
-            out.contains(" 0 jobs") && err.starts_with("3 dead letters stay in failed"),
-            "{out}{err}"
-        );
-    }
     ok(&cluster, &words("purge failed --id 1"));
     until("no worker is advised", || ok(&cluster, &["queues"]).contains("dead letters"));
 
@@ -65,6 +58,7 @@ async fn dead_letters_are_retried_from_both_queues() {
     for (line, out, in_q, in_other) in [
         ("retry q --error 503 --dry-run", "found 2 dead", json!([]), json!([])),
         ("retry q --error 503", "retried 2", json!(["a", "c"]), json!([])),
+        ("retry q", "retried 3", json!(["a", "b", "c"]), json!([])),
         ("retry q 1 2", "retried 2", json!(["a", "b"]), json!([])),
         ("retry failed --cause failed", "retried 4", json!(["a", "b", "c"]), json!(["o"])),
         ("retry failed 1 2", "retried 1", json!([]), json!(["o"])),

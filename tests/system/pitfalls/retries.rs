@@ -60,14 +60,11 @@ async fn a_schedule_that_does_not_run_says_why() {
 }
 
 #[tokio::test]
-async fn a_plain_retry_says_what_it_revives_and_what_it_leaves() {
+async fn a_plain_retry_takes_dead_letters_too_and_says_what_it_revives() {
     let cluster = with_all_deaths().await;
-    let cures = [
-        "(1 cancelled, 1 expired); --failed leaves them out",
-        "1 dead letter stays in letters: --failed",
-    ];
-    assert_eq!(tells(&cluster, "retry q", 0, &cures), "retried 3 jobs of q\n");
-    assert_eq!(bodies(&cluster, "letters"), json!(["letter"]));
+    let cures = ["(1 cancelled, 1 expired); --failed leaves them out"];
+    assert_eq!(tells(&cluster, "retry q", 0, &cures), "retried 4 jobs of q\n");
+    assert_eq!(bodies(&cluster, "letters"), json!([]));
 }
 
 #[tokio::test]
@@ -110,11 +107,11 @@ async fn no_retry_doubles_a_job_whose_key_is_kept() {
         (dead, "retry q 1 2 3"),
         (dead, "retry q"),
         (dead, "retry q --failed"),
-        (dead, "retry q --key 7 --json"),
+        (dead, "retry q --key 7 --yes --json"),
         (letters, "retry q --failed"),
         (letters, "retry q --error 503"),
         (letters, "move letters --back"),
-        (letters, "move letters --back --key 7"),
+        (letters, "move letters --back --error 503"),
     ] {
         let set = format!("set q --create --keep-keys 1d {dead_queue}");
         quietly(&cluster, &["set letters --create", &set]);

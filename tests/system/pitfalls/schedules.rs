@@ -1,6 +1,4 @@
-//! Intervals, and bodies that would be lost.
-
-use std::io::Write as _;
+//! Intervals.
 
 use super::*;
 
@@ -52,23 +50,4 @@ async fn an_interval_takes_days_and_the_help_says_so() {
     let set = json(&cluster, &["schedule", "set", "q", "s", "@every 300d"]).remove(0);
     let [first, second] = [0, 1].map(|at| set["next_times_ms"][at].as_u64().unwrap());
     assert_eq!(second - first, 300 * 86_400_000);
-}
-
-#[tokio::test]
-async fn a_body_in_a_pipe_is_refused_without_the_flag_that_reads_it() {
-    let (cluster, _) = start().await;
-    for (line, piped, exit, bodies) in [
-        ("schedule set q s @daily", "sales", 2, json!([])),
-        ("schedule set q s @daily", "", 0, json!([""])),
-        ("schedule set q s @daily --stdin", "sales", 0, json!(["sales"])),
-    ] {
-        let (input, mut pipe) = std::io::pipe().unwrap();
-        pipe.write_all(piped.as_bytes()).unwrap();
-        drop(pipe);
-        let output =
-            crate::cluster::work::command(&cluster, &words(line)).stdin(input).output().unwrap();
-        assert_eq!(output.status.code(), Some(exit), "{output:?}");
-        let listed = json(&cluster, &words("schedule list"));
-        assert_eq!(Value::from_iter(listed.iter().map(|it| it["body"].clone())), bodies);
-    }
 }
