@@ -17,7 +17,11 @@ const RELEASED: &str = "tests/released/surface.txt";
 const STEPS: &str = "\
 ftqueue publish: --scoped
 ftqueue purge: --with-dead-letters
-proto Policy: private_results=19:Bool
+ftqueue set: --private-results --no-private-results
+proto IfUnknown: *
+proto Policy: private_results=17:Bool
+rust Policy: private_results
+rust QueueUpdate: private_results
 rust Client: send receive set_queue list_queues list_items retry_items remove_items remove_by_key
 rust Client: get_job_by get_job_by_key get_scoped_key free_scoped_key
 rust Named: send
