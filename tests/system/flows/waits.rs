@@ -59,8 +59,8 @@ async fn the_history_names_the_signals_that_a_job_has_not_read() {
 #[tokio::test]
 async fn waits_and_handlers_stay_in_a_move_and_stop_an_import() {
     let ((cluster, client), folder) = (start().await, tempfile::tempdir().unwrap());
-    let set = "set q --create --on-failure ship --exempt-wakes --private-results";
-    has(&ok(&cluster, &words(set)), "wakes exempt, private results\n  failure handler for ship");
+    let set = "set q --create --on-failure ship --exempt-wakes";
+    has(&ok(&cluster, &words(set)), "wakes exempt\n  failure handler for ship");
     client
         .send_jobs("q", [NewJob::task("ship", json!({})), NewJob::task("ship", json!({}))])
         .await
@@ -83,7 +83,7 @@ async fn waits_and_handlers_stay_in_a_move_and_stop_an_import() {
     assert_eq!(client.get_queue("copy").await.unwrap().answer.ready, 1);
 
     has(&run(&cluster, &words("move q --to copy")).2, "stays while it waits for a signal");
-    let unset = "set q --no-on-failure ship --no-exempt-wakes --no-private-results";
+    let unset = "set q --no-on-failure ship --no-exempt-wakes";
     assert_eq!(ok(&cluster, &words(unset)), "q: lease 1m, 20 attempts\n");
 }
 

@@ -55,7 +55,7 @@ async fn each_setting_can_be_overridden_and_is_shown_by_its_flag() {
     quietly(&cluster, &["set d --create"]);
     let plain = ok(&cluster, &words("set q --create"));
     let flags = "lease=5m max-attempts=3 max-items=9 max-bytes=1KiB max-leased=2 max-leased-per-group=1 rate=5/s rate-per-group=2/d \
-        exempt-wakes private-results keep-arguments retry-delay=2s max-retry-delay=1h retry-jitter keep-keys=1d key-window=2d \
+        exempt-wakes keep-arguments retry-delay=2s max-retry-delay=1h retry-jitter keep-keys=1d key-window=2d \
         dead-queue=d keep-dead=3d max-age=4d max-idle=5d";
     for flag in flags.split(' ') {
         let (name, value) = flag.split_once('=').unwrap_or((flag, "on"));
