@@ -24,7 +24,7 @@ def test_somebody_purged_the_wrong_queue(cluster, page, look):
     page.locator(".verdict").get_by_role("link", name="invoices was purged").click()
     expect(page.locator("h1")).to_have_text("invoices was purged: 2,100 jobs removed")
     expect(page.locator(".verdict")).to_have_attribute("data-level", "warning")
-    way_back = ["ftqueue export invoices --backup FILE --purged > jobs.jsonl", "ftqueue import invoices jobs.jsonl --events stop"]
+    way_back = ["ftqueue export invoices --backup FILE --purged > jobs.jsonl", "ftqueue import invoices jobs.jsonl"]
     expect(page.locator(".verdict code")).to_have_text(way_back)
     look("purged")
 

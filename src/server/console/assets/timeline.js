@@ -65,7 +65,7 @@ export function removal(action, now) {
     h("br"),
     h("code", {}, line(`ftqueue export ${shellWord(queue)} --backup FILE --purged > jobs.jsonl`, 500)),
     h("br"),
-    command("import", queue, "jobs.jsonl", "--events", "stop"),
+    command("import", queue, "jobs.jsonl"),
     h("br"),
   ];
   const advice = [line(`It was ${kind}${who(action)} ${when}.`, 400), wayBack];
