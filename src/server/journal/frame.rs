@@ -8,7 +8,7 @@ use twox_hash::XxHash3_64;
 
 use crate::model::codec::{Reader, Writer};
 
-/// Release 0.4.0 wrote format 1, which has no tasks. It takes a newer frame for a gap, and does not misread it.
+/// Release 0.4.0 wrote format 1, which has no tasks. That is still read.
 const FORMAT: u8 = 2;
 const HEAD: usize = 12;
 /// How many bytes a frame has besides its content.

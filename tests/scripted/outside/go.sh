@@ -23,7 +23,7 @@ generate() {
 rm -rf "${work:?}/src" "$work/released"
 mkdir -p "$work/src/example" "$work/released"
 
-# Release 0.2.0 told users to generate like this. go_package must not rename their package.
+# Users also generate like this, and go_package must not rename their package.
 cd "$work/released"
 generate module=example,Mftqueue/v1/ftqueue.proto=example/pb,Mftqueue/v1/queues.proto=example/pb:.
 diff <(echo 'package pb') <(grep --no-filename '^package ' pb/*.go | sort -u)

@@ -20,9 +20,8 @@ use crate::model::operation::QueueId;
 
 const TIME: u8 = 255;
 const SUBJECT: u8 = 254;
-/// Only operations of level 5 have senders. So release 0.5.0 can read all that was written before that level.
 const SENDER: u8 = 253;
-/// A bit beside the state. Release 0.4.0 never set it.
+/// A bit beside the state.
 const HAS_TASK: u8 = 128;
 
 /// The error of a removal by that setting. A purge has none.

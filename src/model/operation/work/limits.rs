@@ -28,7 +28,7 @@ pub const MAX_HANDLED: usize = MAX_NAME - HANDLER.len();
 pub const MAX_HEADERS: usize = 16;
 /// The most bytes that the lengths of their keys and values take.
 pub const MAX_HEADER_LENGTHS: usize = 2 * 3 * MAX_HEADERS;
-/// The bytes that their keys and values can have beside the longest body. Release 0.3.0 knows no longer headers.
+/// The bytes that their keys and values can have beside the longest body.
 pub const MAX_HEADER_BYTES: usize = 4 << 10;
 /// The most bytes of an item's headers and body together.
 pub const MAX_PAYLOAD: usize = MAX_BODY + MAX_HEADER_BYTES;
@@ -52,7 +52,7 @@ pub const MAX_TRACEBACK_BYTES: usize = 64 << 10;
 pub const MAX_TRACEBACK_LEASES: usize = 1_000;
 /// How long a lease may be, in seconds.
 pub const LEASE: std::ops::RangeInclusive<u32> = 1..=12 * 3_600;
-/// The longest retry delay of a queue, in seconds. Release 0.4.0 lets no worker ask for a longer one either.
+/// The longest retry delay of a queue, in seconds.
 pub const MAX_DELAY: u32 = 12 * 3_600;
 /// The longest delay that a worker can ask for when it gives an item back, in seconds: 366 days.
 pub const MAX_RELEASE_DELAY: u32 = MAX_KEEP;

@@ -329,7 +329,7 @@ pub struct Batch {
     pub items: Vec<Content>,
 }
 
-/// The optional extras of a receive. Release 0.2.0 knows only the default.
+/// The optional extras of a receive.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub struct ReceiveExtras {
     /// At most [`limits::MAX_IDS`] leases, which are acked first.
