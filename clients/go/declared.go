@@ -151,10 +151,7 @@ func (w *Worker) declarationsOf(queue string, beforeSettings func(context.Contex
 	}
 	for _, pattern := range w.patterns(queue) {
 		all = append(all, declaration{queue: queue, what: subscriptionName(queue, pattern), store: func(ctx context.Context) error {
-			subscribed, err := w.client.API.Subscribe(ctx, api.SubscribeRequest{Subscription: &api.Subscription{Queue: queue, Pattern: pattern}})
-			if err == nil && subscribed.Warning != "" {
-				w.config.Logger.Warn("doubtful topic pattern", "queue", queue, "warning", subscribed.Warning)
-			}
+			_, err := w.client.API.Subscribe(ctx, api.SubscribeRequest{Subscription: &api.Subscription{Queue: queue, Pattern: pattern}})
 			return err
 		}})
 	}

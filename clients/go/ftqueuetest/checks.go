@@ -165,7 +165,7 @@ func checkSubscription(s api.Subscription) error {
 		checkName("subscription.queue", s.Queue),
 		checkName("subscription.pattern", s.Pattern),
 		demand(!strings.Contains(strings.TrimSuffix(s.Pattern, "*"), "*"), "subscription.pattern", "has * before its end"),
-		demand(!slices.ContainsFunc(strings.Split(s.Pattern, "."), isWildcard), "subscription.pattern", "has another broker's wildcard: use * at its end"),
+		demand(!slices.ContainsFunc(strings.Split(strings.ReplaceAll(s.Pattern, "/", "."), "."), isWildcard), "subscription.pattern", "has another broker's wildcard: use * at its end"),
 	)
 }
 

@@ -16,6 +16,8 @@ type plan struct {
 	*job
 	isLossy, isSkipped bool
 	replaced           []*job
+	// It continues the acked job. The key is then not kept yet: that would bar its retry.
+	takesOverKey bool
 }
 
 // push stores new jobs and acks others, all or none. The parent gets the siblings; without acks, all jobs.
@@ -161,7 +163,7 @@ func (f *Fake) askKey(p *plan, before []*plan, acks ...*job) {
 	yields := func(replace bool) bool { return p.Replace && replace }
 	isHeld := *q.Policy.KeepKeys > 0 && slices.ContainsFunc(same, func(o *job) bool { return !yields(o.Replace) })
 	// A job does not hold its key against its own follow-up.
-	continues := slices.ContainsFunc(acks, func(o *job) bool { return o.Queue == p.Queue && o.hasKey(p.Key, p.KeyScope) })
+	continues := len(acks) == 1 && acks[0].Queue == p.Queue && acks[0].hasKey(p.Key, p.KeyScope)
 	switch {
 	case f.isStale(p.job, acks):
 		p.isSkipped = true
@@ -173,6 +175,7 @@ func (f *Fake) askKey(p *plan, before []*plan, acks ...*job) {
 	case earlier != nil:
 		p.isSkipped = true
 	case continues && waiting == nil && !slices.ContainsFunc(same, (*job).waitsForSignal):
+		p.takesOverKey = acks[0].KeyScope == p.KeyScope && *q.Policy.KeyWindow == 0
 	case q.keeps(p.job, f.now):
 		p.isSkipped = true
 	case *q.Policy.KeyWindow == 0:
@@ -226,6 +229,9 @@ func (f *Fake) carryOut(p *plan) {
 	q := f.queue(p.Queue)
 	if p.Replace {
 		f.removeOutdated(q, p.job)
+	}
+	if p.takesOverKey {
+		q.kept[p.Key] = filter(q.kept[p.Key], func(k keptKey) bool { return k.scope != p.KeyScope })
 	}
 	f.add(q, p.job)
 	if p.Key != "" && *q.Policy.KeyWindow > 0 {
