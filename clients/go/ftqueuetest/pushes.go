@@ -163,7 +163,7 @@ func (f *Fake) askKey(p *plan, before []*plan, acks ...*job) {
 	yields := func(replace bool) bool { return p.Replace && replace }
 	isHeld := *q.Policy.KeepKeys > 0 && slices.ContainsFunc(same, func(o *job) bool { return !yields(o.Replace) })
 	// A job does not hold its key against its own follow-up.
-	continues := len(acks) == 1 && acks[0].Queue == p.Queue && acks[0].hasKey(p.Key, p.KeyScope)
+	continues := p.parent == nil && len(acks) == 1 && acks[0].Queue == p.Queue && acks[0].hasKey(p.Key, p.KeyScope)
 	switch {
 	case f.isStale(p.job, acks):
 		p.isSkipped = true

@@ -245,6 +245,14 @@ CASES: dict[str, list[Step]] = {
         ]
         for setting in ("keep_keys", "key_window")
     },
+    "Policy.keep_keys: a sibling with its sender's key is skipped, so a crawl ends": [
+        policy(keep_keys=AN_HOUR),
+        push({}, ids=[1]),
+        receive(1),
+        save(1, 1, children=[{"queue": Q, "items": [X]}], allow_siblings=True),
+        receive(2),
+        Call("Commit", {"acks": [2], "pushes": [{"queue": Q, "items": [X], "siblings": True}]}, {"ids": [0]}),
+    ],
     "CheckRelease": [Call("CheckRelease", {"release": "0.7.0"})],
     "NewItem.key_scope: a job or a kept key without one meets all": [
         policy(keep_keys=AN_HOUR),

@@ -175,9 +175,9 @@ def test_a_later_run_notices_that_a_joined_result_is_gone(library):
     assert "are lost" in flow.error()
 
 
-def test_a_return_joins_first_and_a_missing_result_is_a_failure(library):
+def test_a_return_joins_first_and_a_dead_child_fails_it(library):
     flow = Flow(library, "forget")
-    flow.client.ack(flow.children(1))
+    flow.client.release(flow.children(1), dead=True)
     assert "1 of its children failed" in flow.error()
 
 

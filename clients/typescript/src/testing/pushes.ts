@@ -104,12 +104,13 @@ export class Pushes {
     const waiting = same.filter((it) => it.item.state === "STATE_READY" && !hasSaved(it));
     const own = same.filter((it) => acks.includes(it) && it.item.replace && it.item.keyScope === item.keyScope);
     const isStale = own.length && own.every((it) => it.isOutdated || this.store.hasLaterVersion(it));
+    const continues = acks.length === 1 && !plan.job.parent && same.some((it) => acks.includes(it));
     if (isStale && item.replace && !item.topic) {
       plan.isSkipped = true;
     } else if (item.replace && [...waiting, ...earlier.map(({ job }) => job)].some((it) => it.item.replace)) {
       plan.replaced = waiting.filter((it) => replaces(item, it.item));
       for (const other of earlier) other.isSkipped = replaces(item, other.job.item);
-    } else if (!earlier.length && same.some((it) => acks.includes(it)) && !waiting.length && !same.some(waitsForSignal)) {
+    } else if (continues && !earlier.length && !waiting.length && !same.some(waitsForSignal)) {
       // A job does not hold its key against its own follow-up.
       plan.isSkipped = false;
     } else if (earlier.length || kept.some(holds)) {

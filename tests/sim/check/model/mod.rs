@@ -415,7 +415,8 @@ impl Model {
                 self.hit("stale_follow_up", true);
                 continue;
             }
-            let is_own = line.is_some_and(|(id, line)| {
+            let is_child = child_batches >> batches[batch].2 & 1 == 1;
+            let is_own = line.filter(|_| !is_child).is_some_and(|(id, line)| {
                 self.level >= Level::V0_7 && acks.len() == 1 && line.is_held_only_by(acked(id), key)
             });
             let is_skipped = line.is_some_and(|(_, line)| line.skips(&new));

@@ -111,7 +111,7 @@ class Pushes:
             plan.replaced = [it for it in waiting if _replaces(item, it.item)]
             for other in earlier:
                 other.is_stored = not _replaces(item, other.entry.item)
-        elif any(it in acks for it in same):
+        elif len(acks) == 1 and not plan.entry.parent and any(it in acks for it in same):
             # A job does not hold its key against its own follow-up.
             plan.is_stored = not (earlier or waiting or any(it.waits_for_signal and not item.replace for it in same))
         elif earlier or (queue and queue.is_kept(item, self._store.now)):

@@ -112,7 +112,11 @@ impl Queues {
             NewBatch {
                 target,
                 queue,
-                items: target.pushed.iter().map(|it| self.judge(queue, it, acks)).collect(),
+                items: target
+                    .pushed
+                    .iter()
+                    .map(|it| self.judge(queue, it, acks, target.parent.is_some()))
+                    .collect(),
             }
         };
         let mut batches: Vec<_> = targets.map(batch).collect();
@@ -135,6 +139,7 @@ impl Queues {
         queue: Option<QueueId>,
         pushed: &'a Content,
         acks: &[Acked],
+        is_child: bool,
     ) -> NewItem<'a> {
         let options = Details::of(pushed).map(|(details, due)| (Box::new(details), due));
         let mut item = NewItem {
@@ -153,7 +158,8 @@ impl Queues {
             && let Some((id, queue)) = queue.and_then(|id| self.queues.get_key_value(&id))
             && queue.is_taken(&key, replaces)
         {
-            if let Some(own) = self.own_key(*id, &key, acks)
+            // A sibling is no chain. It comes from a search such as a crawl, which relies on kept keys to end.
+            if let Some(own) = self.own_key(*id, &key, acks).filter(|_| !is_child)
                 && !queue.has_waiting_holder(&key)
             {
                 item.takes_over_key = *own == key && queue.settings().keeps_acked_keys();
