@@ -1,7 +1,9 @@
 //! A server in front of a real replica, which spoils some calls.
 
+use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
+use std::task::{Context, Poll};
 
 use ftqueue::testing::proto::queues_client::QueuesClient;
 use ftqueue::testing::proto::queues_server::{Queues, QueuesServer};
@@ -9,9 +11,13 @@ use ftqueue::testing::proto::*;
 use tokio::net::TcpListener;
 use tokio::sync::Notify;
 use tokio_stream::wrappers::TcpListenerStream;
+use tonic::body::Body;
+use tonic::codegen::{BoxFuture, http};
+use tonic::server::NamedService;
 use tonic::transport::{Channel, Server};
 use tonic::{Code, Request, Response, Status};
 use tonic_types::{ErrorDetails, StatusExt as _};
+use tower::{Service, ServiceExt as _};
 
 use crate::cluster::Cluster;
 
@@ -59,7 +65,9 @@ impl Proxy {
             replica,
             calls: Arc::default(),
         };
-        let server = Server::builder().add_service(QueuesServer::new(proxy.clone()));
+        let monitor = Monitor(cluster.replicas[0].channel().await);
+        let server =
+            Server::builder().add_service(QueuesServer::new(proxy.clone())).add_service(monitor);
         tokio::spawn(server.serve_with_incoming(TcpListenerStream::new(listener)));
         proxy
     }
@@ -84,6 +92,29 @@ impl Proxy {
             return Err(Status::unavailable("the answer is lost"));
         }
         Ok(answer)
+    }
+}
+
+/// Passes on the calls of that service as they are.
+#[derive(Clone)]
+struct Monitor(Channel);
+
+impl NamedService for Monitor {
+    const NAME: &str = "ftqueue.v1.Monitor";
+}
+
+impl Service<http::Request<Body>> for Monitor {
+    type Response = http::Response<Body>;
+    type Error = Infallible;
+    type Future = BoxFuture<Self::Response, Infallible>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, request: http::Request<Body>) -> Self::Future {
+        let answer = self.0.clone().oneshot(request);
+        Box::pin(async { Ok(answer.await.unwrap()) })
     }
 }
 
