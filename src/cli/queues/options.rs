@@ -62,6 +62,11 @@ impl ItemArguments {
         self.ttl.into_iter().fold(job, NewJob::ttl)
     }
 
+    /// Whether the job is for a library's task.
+    pub(super) fn has_task(&self) -> bool {
+        self.headers.iter().any(|(key, _)| key == "task")
+    }
+
     /// The flags as they can be typed again, each followed by a space.
     pub(super) fn flags(&self) -> String {
         let headers = self.headers.iter().map(|(key, value)| format!("{key}={value}"));

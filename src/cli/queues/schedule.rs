@@ -22,7 +22,7 @@ use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
 use crate::cli::output::paste::quoted_visibly;
 use crate::client::{CallError, Client, NewJob, NewSchedule, Schedule};
-use crate::core::jobs::cron::{NEVER, Timetable, is_interval, zone_warning};
+use crate::core::jobs::cron::{NEVER, Timetable, is_interval, normalize, zone_warning};
 use crate::model::text::{shown, shown_apart};
 use crate::server::api::offline::scope_of;
 
@@ -157,8 +157,16 @@ async fn set(arguments: SetArguments) -> io::Result<Exit> {
             return Ok(Exit::Usage);
         }
     };
-    let (caller, job) = (of.caller(), item.job().with_body(body));
-    let schedule = NewSchedule::new(cron, job).time_zone(time_zone.unwrap_or_default());
+    let (caller, mut job) = (of.caller(), item.job().with_body(body));
+    let time_zone = time_zone.unwrap_or_default();
+    // By the task convention, a task then gets its due time in that zone.
+    if let Ok((_, zone)) = normalize(&cron, &time_zone)
+        && zone != "UTC"
+        && item.has_task()
+    {
+        job = job.header("ftqueue-time-zone", zone);
+    }
+    let schedule = NewSchedule::new(cron, job).time_zone(time_zone);
     match caller.client.set_schedule(&of.queue, &name, schedule).await {
         Ok(set) => {
             let next = local(set.answer.next_time, &set.answer);

@@ -51,3 +51,15 @@ async fn an_interval_takes_days_and_the_help_says_so() {
     let [first, second] = [0, 1].map(|at| set["next_times_ms"][at].as_u64().unwrap());
     assert_eq!(second - first, 300 * 86_400_000);
 }
+
+#[tokio::test]
+async fn the_job_of_a_task_names_the_zone_of_its_schedule() {
+    let (cluster, _) = start().await;
+    let zone_of = |flags: &str| {
+        let line = format!("schedule set q s @monthly {flags}");
+        json(&cluster, &words(&line)).remove(0)["headers"]["ftqueue-time-zone"].take()
+    };
+    assert_eq!(zone_of("--header task=bill --time-zone Europe/Berlin"), "Europe/Berlin");
+    assert!(zone_of("--header task=bill").is_null());
+    assert!(zone_of("--time-zone Europe/Berlin").is_null());
+}
