@@ -393,7 +393,7 @@ mod tests {
         let of_before = format!("{body}sha256 {}\n", checksum(&body));
         fs::write(&path, &of_before).unwrap();
         let error = begin(&directory, &owner(), 7).unwrap_err();
-        let refused = "has format 1, of another version of FTQueue; this one has format 7";
+        let refused = "has format 1, of another version of FTQueue; this one has format 8";
         assert!(matches!(error, Error::Foreign { .. }), "{error}");
         assert!(error.to_string().ends_with(refused), "{error}");
         assert_eq!(fs::read_to_string(&path).unwrap(), of_before);
