@@ -25,6 +25,7 @@ mod location;
 mod messages;
 #[cfg(feature = "server")]
 mod monitor;
+mod named_push;
 mod names;
 mod options;
 mod queues;
@@ -65,6 +66,7 @@ pub use failure::Outcome;
 pub(crate) use failure::{Failure, FailureCause, code_name};
 pub(crate) use link::{Answers, Link, decode};
 pub(crate) use location::Location;
+pub(crate) use named_push::NamedPush;
 pub use options::ClientOptions;
 pub use queues::{
     Cause, Change, ChildResult, Children, Commit, Filter, FlowAction, FlowChange, ItemState, Job,

@@ -44,7 +44,7 @@ pub(crate) use self::topics::publish_request;
 pub use self::topics::{NewSubscription, Published, Subscription};
 pub use self::tree::{FlowAction, FlowChange};
 pub use self::types::{ItemState, Page};
-use super::{Answered, CallError, Called, Client, Named};
+use super::{Answered, CallError, Called, Client, Named, NamedPush};
 use crate::net::proto::get_item_request::By;
 use crate::net::proto::{
     AckRequest, AckResponse, DeleteQueueRequest, GetItemRequest, GetQueueRequest, ListItemsRequest,
@@ -243,7 +243,7 @@ impl Named<'_> {
         let request = push_request(queue, items);
         self.client.check_ages(&request.items)?;
         let count = request.items.len();
-        let called: Called<PushResponse> = self.call(request).await;
+        let called: Called<PushResponse> = self.call(NamedPush(request)).await;
         called.typed(|answer| ids(answer, count))
     }
 

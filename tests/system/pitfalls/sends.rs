@@ -127,3 +127,13 @@ async fn a_key_can_be_freed_for_one_task() {
     // A key without a scope is the same for all, so there is nothing to ask.
     quietly(&cluster, &["send q x --key 7", "key q 7 --free"]);
 }
+
+/// That is how 0.6.0 sent it.
+#[tokio::test]
+async fn a_named_send_with_options_repeats_a_commit() {
+    let (cluster, client) = start().await;
+    let name = ftqueue::RequestName { client: "c".into(), number: 1 };
+    let commit = Commit::default().send("q", [NewJob::from("x").key("z")]);
+    client.named(name).commit(commit).await.unwrap();
+    assert_eq!(record(&cluster, "send q x --key z --client c --number 1")["duplicate"], true);
+}

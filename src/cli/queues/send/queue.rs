@@ -11,9 +11,8 @@ use super::{Input, Target, mistakes};
 use crate::cli::exit::Exit;
 use crate::cli::queues::key::holders;
 use crate::cli::queues::{jobs, named, print, queue_name, tell};
-use crate::client::{Client, NewJob, push_request};
+use crate::client::{Client, NamedPush, NewJob, push_request};
 use crate::model::text::shown_apart;
-use crate::net::proto::PushRequest;
 use crate::net::proto::PushResponse;
 use crate::server::api::offline::scope_of;
 
@@ -67,14 +66,14 @@ struct Queue {
 
 impl Target for Queue {
     const COMMAND: &str = "send";
-    type Request = PushRequest;
+    type Request = NamedPush;
 
     fn name(&self) -> &str {
         &self.name
     }
 
-    fn request(&self, items: &[NewJob]) -> PushRequest {
-        push_request(&self.name, items.iter().cloned())
+    fn request(&self, items: &[NewJob]) -> NamedPush {
+        NamedPush(push_request(&self.name, items.iter().cloned()))
     }
 
     async fn begin(&mut self, input: &Input, client: &Client) -> Result<(), String> {
