@@ -1,10 +1,11 @@
 //! Retries, cancels or removes the jobs of a filter: counts them first, asks if needed, and shows the progress.
 
-use std::io::{self, IsTerminal as _, Write as _};
+use std::io;
 
 use clap::Args;
 use serde_json::json;
 
+use super::consent::refused;
 use super::filter::FilterArguments;
 use super::letters::{self, Letters};
 use super::{Caller, interruptible, jobs, named, names, owners, tell};
@@ -208,21 +209,4 @@ pub(super) fn jobs_in(count: u64, states: &[ItemState]) -> String {
         true => jobs(count),
         false => jobs(count).replacen(' ', &format!(" {} ", states.join(" or ")), 1),
     }
-}
-
-/// Asks a person; gives the exit code if the answer is no, or nobody is there. No call may be in flight: a signal ends the
-/// process.
-pub(super) fn refused(question: &str, nothing: &str) -> io::Result<Option<Exit>> {
-    if !io::stdin().is_terminal() {
-        tell(&format!("{question} Cannot ask without a terminal: pass --yes"));
-        return Ok(Some(Exit::Usage));
-    }
-    write!(io::stderr(), "{question} [y/N] ")?;
-    let mut answer = String::new();
-    io::stdin().read_line(&mut answer)?;
-    if ["y", "yes"].contains(&answer.trim().to_ascii_lowercase().as_str()) {
-        return Ok(None);
-    }
-    tell(nothing);
-    Ok(Some(Exit::Refused))
 }

@@ -4,7 +4,8 @@ use std::io;
 
 use serde_json::json;
 
-use super::bulk::{Bulk, ConsentArguments, refused};
+use super::bulk::{Bulk, ConsentArguments};
+use super::consent::refused;
 use super::filter::{FilterArguments, Simple};
 use super::json::{cause_name, since_1970};
 use super::letters::{self, Places};

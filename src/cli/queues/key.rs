@@ -6,9 +6,9 @@ use std::time::Duration;
 use clap::Args;
 use serde_json::json;
 
-use super::bulk::refused;
+use super::consent::refused;
 use super::manage::QueueArguments;
-use super::options::{format_length, short_text};
+use super::options::{NO_SCOPE, format_length, short_text};
 use super::{Caller, interruptible, named, names};
 use crate::cli::exit::Exit;
 use crate::cli::output::paste::quoted_visibly;
@@ -48,9 +48,6 @@ pub(crate) struct KeyArguments {
     #[arg(long, requires = "free")]
     yes: bool,
 }
-
-/// A scope that no task has. With it, a call sees only the keys without a scope.
-pub(super) const NO_SCOPE: &str = "(no task)";
 
 /// Runs `key`.
 pub(super) async fn run(arguments: KeyArguments) -> io::Result<Exit> {

@@ -5,7 +5,8 @@ use std::io;
 use clap::Args;
 use serde_json::json;
 
-use super::bulk::{Bulk, ConsentArguments, jobs_in, refused};
+use super::bulk::{Bulk, ConsentArguments, jobs_in};
+use super::consent::refused;
 use super::filter::{FILTER, FilterArguments, Simple};
 use super::letters::{Letters, Places};
 use super::prefix::{self, Target, TargetArguments};

@@ -1,6 +1,7 @@
 //! The commands for work queues.
 
 mod bulk;
+mod consent;
 mod events;
 mod export;
 mod filter;

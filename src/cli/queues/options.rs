@@ -12,6 +12,9 @@ use crate::cli::output::paste::quoted;
 use crate::client::NewJob;
 use crate::model::operation::work::limits::MAX_NAME;
 
+/// A scope that no task has. With it, a call sees only the keys without a scope.
+pub(super) const NO_SCOPE: &str = "(no task)";
+
 /// What a job has besides its body and its due time.
 #[derive(Args, Debug)]
 pub(super) struct ItemArguments {

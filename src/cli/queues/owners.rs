@@ -6,7 +6,7 @@ use std::io;
 use super::filter::FilterArguments;
 use super::letters::Places;
 use super::visits::visit_all;
-use super::{Caller, bulk, named, names, tell};
+use super::{Caller, consent, named, names, tell};
 use crate::cli::exit::Exit;
 use crate::client::{CallError, ItemState, Job};
 use crate::model::text::shown_apart;
@@ -25,19 +25,15 @@ pub(super) async fn refused(
     let Some(key) = filter.key().filter(|_| is_open) else { return Ok(None) };
     let whose = match owners(caller, queue, filter, states).await {
         Ok(owners) if owners.len() < 2 => return Ok(None),
-        Ok(owners) => format!("has jobs of {}", Vec::from_iter(owners).join(" and ")),
+        Ok(owners) => format!("has jobs of {}. Add --task to take those of one", Vec::from_iter(owners).join(" and ")),
         Err(error) if error.reason() == "RIGHT_MISSING" && yes.is_some() => {
-            "can have jobs of several tasks, which you lack the permission `read` to see".to_owned()
+            "can have jobs of several tasks, which you lack the permission `read` to see or to choose".to_owned()
         }
         Err(error) => return names::failed(caller, command, queue, &error).await.map(Some),
     };
-    let why = format!(
-        "In {}, the key {} {whose}. Add --task to take those of one.",
-        named(queue),
-        shown_apart(key)
-    );
+    let why = format!("In {}, the key {} {whose}.", named(queue), shown_apart(key));
     if yes.is_some() {
-        return bulk::refused(&format!("{why} Go on for all of them?"), "nothing was changed");
+        return consent::refused(&format!("{why} Go on for all of them?"), "nothing was changed");
     }
     tell(&why);
     Ok(Some(Exit::Usage))

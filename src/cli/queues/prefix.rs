@@ -7,7 +7,7 @@ use clap::Args;
 use serde_json::json;
 use tokio::task::JoinSet;
 
-use super::bulk::refused;
+use super::consent::refused;
 use super::overrides::warn_if_hidden;
 use super::schedule::AT_ONCE;
 use super::{Caller, interruptible, jobs, named, print, queue_name, tell, workers};

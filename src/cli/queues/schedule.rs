@@ -12,8 +12,7 @@ use serde_json::json;
 use tokio::task::spawn_blocking;
 
 use super::json::{ScheduleRecord, since_1970};
-use super::key::NO_SCOPE;
-use super::options::{ItemArguments, short_text};
+use super::options::{ItemArguments, NO_SCOPE, short_text};
 use super::schedule_body::BodyArguments;
 use super::tables::table;
 use super::{Caller, named, names, print, queue_name, tell};
