@@ -135,25 +135,6 @@ def test_a_delay_beyond_max_age(ftqueue_fake, app):
     assert len(ftqueue_fake.sent()) == 1
 
 
-@pytest.mark.parametrize("how", ["send", "then", "spawn"])
-@pytest.mark.parametrize(("attempts", "end"), [(None, ("delayed", 0)), (1, ("dead", 1))])
-def test_a_job_whose_send_is_refused_waits_for_mended_code(ftqueue_fake, app, how, attempts, end):
-    mail = app.task(lambda job, user: None, name="mail").using(key="mail-{user}")
-
-    @app.task(max_attempts=attempts)
-    def order(job):
-        {
-            "send": lambda: mail.send(7),
-            "then": lambda: job.then(mail, 7),
-            "spawn": lambda: job.spawn("all", [mail.child(7)]),
-        }[how]()
-
-    order.send()
-    ftqueue_fake.run(app, raise_errors=False)
-    [job] = ftqueue_fake.sent()
-    assert (job.state, job.attempts) == end and "write an f-string" in job.last_error
-
-
 @pytest.mark.parametrize("setting", ["keep_keys", "key_window"])
 def test_a_follow_up_with_the_kept_key_of_its_job_runs(fake_or_shared, app, setting):
     app.queue("default", **{setting: 600})

@@ -83,7 +83,7 @@ def _flow_of(job: Job) -> Parent:
 
 
 def _result(task: Task[Any], job: Job, value: object) -> bytes:
-    fields: dict[str, Any] = {"child": job._label} | pack(task._return_codec, value, f"the child {task.name}", job.item)
+    fields: dict[str, Any] = {"child": job._label} | pack(task._return_codec, value, f"the child {task.name}")
     if job._siblings:
         fields["siblings"] = sum(map(len, job._siblings.values()))
     if job._label.endswith("+"):

@@ -12,7 +12,7 @@ from .._json.notes import to_text
 from .._json.tags import tagged, untagged
 from .._tasks.arguments import RETURNED, TYPED, ReturnCodec, with_defaults, without_defaults
 from .._tasks.job import FlowError
-from ..values import Item, SignalWait
+from ..values import SignalWait
 from . import unchecked
 from .values import CHECKED, MAX_SAVED, to_object
 
@@ -147,33 +147,40 @@ def title(entry: Entry) -> str:
     return f"{entry.get('call')} {entry['name']!r}" if entry.get("name") else f"{entry.get('call')}"
 
 
-def pack(codec: ReturnCodec, value: object, of: str, job: Item) -> Entry:
-    """The fields `value` and `typed`, for a value that this job has made."""
+def pack(codec: ReturnCodec, value: object, of: str) -> Entry:
+    """The fields `value`, and `typed` or `tags`, for a value that this job has made."""
     try:
-        body, headers = unchecked.write_value(codec, value, job)
+        body, headers = unchecked.write_value(codec, value)
     except (TypeError, ValueError, RecursionError) as error:
-        advice = "A value must fit its function's return annotation, and needs one unless it is JSON"
+        advice = "A value that is not JSON needs a return annotation that it fits"
         raise FlowError(f"cannot store the value of {of}: {error}. {advice}") from None
     return to_object(body) | ({"typed": headers[TYPED]} if headers else {})
 
 
-def keep(entry: Entry, codec: ReturnCodec, value: object, job: Item) -> None:
+def keep(entry: Entry, codec: ReturnCodec, value: object) -> None:
     """`pack` for a value that only this job reads. So common classes need no annotation."""
     try:
-        fields = pack(codec, value, title(entry), job)
+        fields = pack(codec, value, title(entry))
     except FlowError as error:
         try:
-            plain, tags = tagged(value)
-            fields = {RETURNED: json.loads(to_text(plain)), "tags": tags}
+            fields = _with_tags(value)
         except MISFITS:
             raise error from None
-        if not tags:
-            raise
+    else:
+        if "tags" in fields:
+            # JSON alone would make a list of a tuple.
+            with contextlib.suppress(*MISFITS):
+                fields = _with_tags(value)
     if "typed" in fields:
         fields["typed"] = with_defaults(fields["typed"], {RETURNED: value})
     for name in ("typed", "tags"):
         entry.pop(name, None)
     entry |= fields
+
+
+def _with_tags(value: object) -> Entry:
+    plain, tags = tagged(value)
+    return {RETURNED: json.loads(to_text(plain)), "tags": tags}
 
 
 def unpack(codec: ReturnCodec | None, fields: Entry, of: str, *, is_checked: bool, drops_unknown: bool = False) -> Any:

@@ -116,7 +116,7 @@ class Flow:
 
     def _keep(self, entry: Entry, function: Callable[..., object], value: object) -> Steps[None]:
         check_ran(value, f"{self._task.name}'s {title(entry)}")
-        keep(entry, ReturnCodec(function), value, self._job.item)
+        keep(entry, ReturnCodec(function), value)
         yield from self._save_step(entry)
 
     def _save_step(self, entry: Entry, **fields: Any) -> Steps[None]:

@@ -13,7 +13,6 @@ from .._tasks.arguments import ReturnCodec
 from .._tasks.hooks import Send, around_send
 from .._tasks.job import FlowError, Job, Reject
 from .._tasks.misfit import LONGEST_OFFER, next_offer
-from .._tasks.options import Mistake
 from .._tasks.stubs import has_code
 from .._tasks.task import Task
 from ..errors import Denied
@@ -120,7 +119,7 @@ class Parent(Waiter):
                 raise FlowError(f"{title(entry)} needs results, and a join of all earlier spawns")
             codec = ReturnCodec(function)
             if "through" not in entry:
-                keep(entry, codec, initial, self._job.item)
+                keep(entry, codec, initial)
                 entry.update(through=self._previous["through"], got=0)
                 if self._needs_results:
                     log.warning("%r keeps all results of %s, because it follows a join", self._job, title(entry))
@@ -210,7 +209,7 @@ class Parent(Waiter):
                     for _, value, siblings in self._read(page.results, labels):
                         total = function(total, value)
                         entry["got"] += 1 - siblings
-                keep(entry, codec, total, self._job.item)
+                keep(entry, codec, total)
                 entry["through"] = page.results[-1].number
                 yield from self._save(entry, drop_results_through=0 if self._needs_results else entry["through"])
             if not page.more:
@@ -319,8 +318,6 @@ class Parent(Waiter):
                 raise FlowError(f"one spawn cannot start both {first.name} and {child._task.name}: make two")
             try:
                 return Child.of(child, self._log.is_checked)
-            except Mistake:
-                raise
             except (TypeError, ValueError) as error:
                 raise FlowError(str(error)) from None
 

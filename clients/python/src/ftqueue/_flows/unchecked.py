@@ -37,14 +37,15 @@ def read_value(codec: ReturnCodec, plain: Any) -> Any:
     return plain
 
 
-def write_value(codec: ReturnCodec, value: object, item: Item) -> tuple[bytes, dict[str, str]]:
-    """The body and the headers for a value that this job has made. Raises as `Codec.encode`."""
-    try:
+def write_value(codec: ReturnCodec, value: object) -> tuple[bytes, dict[str, str]]:
+    """The body and the headers for a function's value. Raises `TypeError` only if it cannot be stored at all.
+
+    The function has done its work, so JSON that does not fit is stored too. Empty tags tell readers not to convert it.
+    """
+    with contextlib.suppress(TypeError):
         return codec.encode({RETURNED: value})
-    except TypeError:
-        if not is_flow(item):
-            raise
-    return codec.encode({RETURNED: value}, checked=False)
+    body, headers = codec.encode({RETURNED: value}, checked=False)
+    return body if headers else body.removesuffix(b"}") + b',"tags":null}', headers
 
 
 def read_arguments(

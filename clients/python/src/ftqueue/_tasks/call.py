@@ -26,9 +26,8 @@ from .exits import exit_if_forked
 from .fit import checked_event
 from .hooks import around_job, follow_up_event, has_hooks
 from .job import Job, JobStopped, Reject, Retry, Snooze
-from .misfit import OTHER_CODE, misfit, mistaken, unfit_arguments
+from .misfit import OTHER_CODE, misfit, unfit_arguments
 from .offshoots import Offshoots, collect_in
-from .options import Mistake
 from .schedules import in_its_zone
 from .task import Owner, Task
 from .threads import Interrupted, Threads, raise_in
@@ -134,8 +133,6 @@ class Call:
             except TypeError as error:
                 _raise_if_unfit(task, job, arguments, error)
                 raise
-            except Mistake as error:
-                raise mistaken(job, error) from error.__cause__
         except BaseException as error:
             exit_if_forked(self._worker, job.item.lease, error)
             if not leave(job, error):

@@ -6,7 +6,7 @@ from typing import Any
 from ..values import ItemOptions, NewItem
 from . import limits
 from .arguments import encode_by_class, passed_on
-from .options import Mistake, check_due, check_plain, check_types
+from .options import Mistake, WrongType, check_due, check_plain, check_types
 
 
 def new_event(topic: str, arguments: Mapping[str, Any] | None, options: ItemOptions) -> NewItem:
@@ -14,7 +14,7 @@ def new_event(topic: str, arguments: Mapping[str, Any] | None, options: ItemOpti
     try:
         body, typed = encode_by_class(arguments or {})
     except (TypeError, ValueError) as error:
-        raise TypeError(f"cannot publish to {topic!r}: {error}") from None
+        raise WrongType(f"cannot publish to {topic!r}: {error}") from None
     check_types(options)
     headers = passed_on(options.get("headers", {}))
     key, group = (limits.shortened(text) for text in (options.get("key", ""), options.get("group", "")))

@@ -11,6 +11,7 @@ from typing import Any
 from .._json.hints import signature_of
 from ..values import NewItem
 from .events import matches
+from .options import WrongType
 from .task import Owner, Task
 
 
@@ -19,7 +20,7 @@ def checked_event(app: Owner, topic: str, item: NewItem, *, in_job: bool) -> New
     for task in list(app.tasks.values()):
         if any(matches(pattern, topic) for pattern in task.topics) and (why := _misfit(task, item)):
             if not in_job:
-                raise TypeError(f"cannot publish to {topic!r}: the task {task.name} cannot read the event: {why}")
+                raise WrongType(f"cannot publish to {topic!r}: the task {task.name} cannot read the event: {why}")
             message = "the task %s cannot read an event of %r, so its job waits up to a day for other code: %r"
             task._warn(message, task.name, topic, why)
     return item

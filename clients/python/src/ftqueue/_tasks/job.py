@@ -96,6 +96,8 @@ class Sendable(Protocol[P]):
 
     def item(self, /, *args: P.args, **kwargs: P.kwargs) -> NewItem: ...
 
+    def _item(self, args: tuple[Any, ...], kwargs: Mapping[str, Any], *, follow_up: bool = False) -> NewItem: ...
+
     def _follow_up(self, item: NewItem) -> NewItem: ...
 
 
@@ -165,12 +167,15 @@ class Job(FlowMethods):
     def then(self, task: Sendable[P], /, *args: P.args, **kwargs: P.kwargs) -> None:
         """Sends a task if this job succeeds, in one step with its ack. So it is neither lost nor sent twice.
 
+        JSON that does not fit the task's annotations is sent as it is. If the job does not catch an error of this call,
+        its item is dead at once.
+
         Raises:
-            TypeError: As `Task.send` does.
+            TypeError: An argument is missing or unknown, or cannot be stored.
             ValueError: An option is out of its range, or the job has too many follow-ups: it can have 100 with 1 MiB in
-                all, to 8 queues and topics. If the job does not catch this, its item is dead at once.
+                all, to 8 queues and topics.
         """
-        self._follow(self.follow_ups, task, task.item(*args, **kwargs))
+        self._follow(self.follow_ups, task, task._item(args, kwargs, follow_up=True))
 
     def sibling(self, task: Sendable[P], /, *args: P.args, **kwargs: P.kwargs) -> None:
         """`then`, but the new job is a child of this job's parent, which waits for it too.
@@ -179,7 +184,7 @@ class Job(FlowMethods):
         """
         if not self.item.child:
             raise Refused(f"cannot send {task.name} as a sibling: this job is not a child")
-        item = task.item(*args, **kwargs)
+        item = task._item(args, kwargs, follow_up=True)
         if self._label:
             item = dataclasses.replace(item, headers={**item.headers, LABEL: sibling_label(self._label)})
         self._follow(self._siblings, task, item)

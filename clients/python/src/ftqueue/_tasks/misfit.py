@@ -8,13 +8,11 @@ from datetime import UTC, datetime
 
 from ..values import Item
 from .arguments import HEADER
-from .job import Job, Retry
+from .job import Retry
 
 # In seconds: how long after it was due an item waits like that, and the range of the delay between two offers.
 _PATIENCE = 86_400
 _SHORTEST, LONGEST_OFFER = 1, 60
-# The same for a job whose function must run again each time.
-_AFTER_MISTAKE = 600
 # How long a signal waits for a worker that can read it.
 _PATIENCE_OF_SIGNAL = 3600
 # Each job of Django's backend has this header.
@@ -26,9 +24,9 @@ OTHER_CODE = "waits for a worker with other code: "
 class Misfit(Retry):
     """The item goes back untried, for `wait` seconds. Its last error begins with `lead`."""
 
-    def __init__(self, error: Exception, wait: float, lead: str = "", *, has_begun: bool = False) -> None:
+    def __init__(self, error: Exception, wait: float, lead: str = "") -> None:
         super().__init__(f"{type(error).__name__}: {error}")
-        self.wait, self.lead, self.has_begun = wait, lead, has_begun
+        self.wait, self.lead = wait, lead
 
 
 def unknown_task(item: Item) -> Exception:
@@ -49,12 +47,6 @@ def unfit_arguments(item: Item, why: str) -> Exception:
 def misfit(item: Item, error: Exception, lead: str = "") -> Exception:
     """What ends the job: a `Misfit`, or the error itself if the item has waited long enough."""
     return Misfit(error, delay, lead) if (delay := next_offer(item)) else error
-
-
-def mistaken(job: Job, error: Exception) -> Exception:
-    """`misfit` for a job whose function has begun, and has made a send that would be lost."""
-    can_wait = next_offer(job.item) and 1 not in (job._max_attempts, job.item.max_attempts)
-    return Misfit(error, _AFTER_MISTAKE, OTHER_CODE, has_begun=True) if can_wait else error
 
 
 def next_offer(item: Item) -> float | None:

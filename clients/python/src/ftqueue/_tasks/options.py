@@ -14,7 +14,11 @@ _FIELD = re.compile(r"\{(\w+)[}.\[:!]")
 
 
 class Mistake(ValueError):
-    """A send would lose its job. A job that makes it waits for mended code, because it can be older than the check."""
+    """A send would lose its job. A job that does not catch this is dead at once: a retry would only repeat its work."""
+
+
+class WrongType(TypeError):
+    """The same for a send whose arguments or options do not fit."""
 
 
 def _is_time(value: Any) -> bool:
@@ -57,7 +61,7 @@ def check_types(options: Mapping[str, object]) -> None:
             # Headers can hold secrets.
             shown = "" if name == "headers" else f", not {value!r}"
             # A text is a fit type for a time, as "30" is.
-            kind = ValueError if takes[0] is _is_time and isinstance(value, str) else TypeError
+            kind = Mistake if takes[0] is _is_time and isinstance(value, str) else WrongType
             raise kind(f"{name} takes {takes[1]}{shown}")
 
 

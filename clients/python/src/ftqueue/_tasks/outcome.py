@@ -10,6 +10,7 @@ from . import tracebacks
 from .causes import describe, leaves, longest_retry, only_retries
 from .job import Job, Refused, Reject, Retry, Snooze
 from .misfit import Misfit
+from .options import Mistake, WrongType
 
 log = logging.getLogger("ftqueue")
 # Why a worker stops a job, besides its time limit.
@@ -63,7 +64,7 @@ def raised(job: Job, error: BaseException, *, after_signal: bool = False) -> Giv
         # Only once for each item: its last error shows that this has happened before.
         level = logging.DEBUG if job.item.last_error == stored_error(why) else logging.WARNING
         log.log(level, "%r waits for another worker: %s", job, str(error))
-        return GiveBack(why, error.wait, untried=True, not_begun=not (job._ending or error.has_begun))
+        return GiveBack(why, error.wait, untried=True, not_begun=not job._ending)
     text, inner = describe(error), leaves(error)
     retry = longest_retry(inner)
     delay = None if retry is None or retry.delay is None else seconds(retry.delay)
@@ -75,7 +76,7 @@ def raised(job: Job, error: BaseException, *, after_signal: bool = False) -> Giv
         why = f"failed after a signal to stop, which can also end its subprocesses: {_one_line(text)}"
         return dataclasses.replace(excused(job, why), delay=delay)
     is_fault = not all(isinstance(each, Retry | Reject) for each in inner)
-    is_final = any(isinstance(each, Reject | Refused) for each in inner)
+    is_final = any(isinstance(each, Reject | Refused | Mistake | WrongType) for each in inner)
     level = logging.ERROR
     if only_retries(error) and not 0 < job._max_attempts <= job.attempts:
         # Error reporters make an event of each line at ERROR.

@@ -78,9 +78,12 @@ class ResultTask(TypedTask[P, R], Generic[P, R]):
         if found.queue == self.queue:
             raise results.JobFailed(found)
         try:
-            plain = json.loads(found.body)[RETURNED]
+            fields = json.loads(found.body)
+            plain = fields[RETURNED]
         except (ValueError, TypeError, KeyError, RecursionError):
             raise ValueError(f"the result of {self.name} is not a JSON object with {RETURNED!r}") from None
+        if "tags" in fields:
+            return cast(R, plain)
         try:
             return cast(R, self._return_codec.decode_known({RETURNED: plain}, found.headers)[RETURNED])
         except ValueError:
@@ -95,7 +98,7 @@ class ResultTask(TypedTask[P, R], Generic[P, R]):
     def _returned(self, job: Job, value: object) -> None:
         super()._returned(job, value)
         try:
-            body, typed = unchecked.write_value(self._return_codec, value, job.item)
+            body, typed = unchecked.write_value(self._return_codec, value)
             if len(body) > convert.MAX_BYTES:
                 raise ValueError(f"it has {len(body):,} bytes, but can have up to 1 MiB: {convert.SEND_A_NAME}")
             for item in results.new_items(job.item, body, {**typed, HEADER: self.name}, self.keep_result):

@@ -42,7 +42,7 @@ from .declared import Declared
 from .hooks import Hook, Send, around_send, has_hooks, store_once
 from .job import Job
 from .lifespan import Lifespan
-from .options import Mistake, check_due, check_for_events, check_names, check_plain, check_types
+from .options import Mistake, WrongType, check_due, check_for_events, check_names, check_plain, check_types
 from .results import Scope
 from .signature import Binder, check_ran, signature_without_job
 from .subscriber import Subscriber, in_first
@@ -525,13 +525,22 @@ class Task(Generic[P]):
     def _named(self, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> dict[str, Any]:
         return dict(zip(self._signature.parameters, args, strict=False)) | dict(kwargs)
 
-    def _item(self, args: tuple[Any, ...], kwargs: Mapping[str, Any], *, checked: bool = True) -> NewItem:
+    def _item(
+        self, args: tuple[Any, ...], kwargs: Mapping[str, Any], *, checked: bool = True, follow_up: bool = False
+    ) -> NewItem:
         """Without `checked`, it refuses only what cannot be stored. See `_flows.unchecked`."""
         try:
             arguments = self._binder.by_name(args, kwargs)
-            body, typed = self._codec.encode(arguments, checked=checked)
+            try:
+                body, typed = self._codec.encode(arguments, checked=checked)
+            except TypeError as error:
+                if not follow_up:
+                    raise
+                # Its sender has done its work, and a refusal would throw that away.
+                body, typed = self._codec.encode(arguments, checked=False)
+                self._warn("a follow-up does not fit the task %s, and is sent as it is: %r", self.name, str(error))
         except (TypeError, ValueError) as error:
-            raise TypeError(f"cannot send {self.name}: {error}") from None
+            raise WrongType(f"cannot send {self.name}: {error}") from None
         check_types(self._options)
         options = (self._filled_templates(arguments, checked) if self._templates else {}) | self._options
         if key := options.get("key"):
@@ -562,7 +571,7 @@ class Task(Generic[P]):
         is_whole_key = option == "key" and self._templates[option] == f"{{{field}}}"
         can_be_meant = value is None and (not is_whole_key or self._binder.defaults.get(field, ...) is None)
         if not can_be_meant:
-            raise TypeError(f"cannot send {self.name}: its {option} has {{{field}}}, which {why}. {cure}")
+            raise WrongType(f"cannot send {self.name}: its {option} has {{{field}}}, which {why}. {cure}")
         self._warn(
             f"the {option} of the task %s has {{{field.replace('%', '%%')}}}, which %s. %s", self.name, why, cure
         )
