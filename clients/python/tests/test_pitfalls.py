@@ -452,7 +452,7 @@ def test_status_names_kept_keys_before_they_fill_the_memory():
 def test_a_send_without_an_id(fake, app):
     task = app.task(lambda job: None, keep_result=60)
     for ask in (task.result, task.status, task.cancel):
-        with pytest.raises(TypeError, match="skipped, or went through an outbox, .* a key, and ask by its key"):
+        with pytest.raises(TypeError, match="skipped, .* or went through an outbox, .* a key, and ask by its key"):
             ask(None)
 
 
