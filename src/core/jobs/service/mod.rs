@@ -64,7 +64,7 @@ use self::key_window::KeyWindow;
 use self::space::SpaceUsage;
 use crate::core::config::Config;
 use crate::core::jobs::queue::ItemEvents;
-use crate::model::types::{Level, Member};
+use crate::model::types::{Instant, Level, Member};
 
 /// The queues of one replica, and the calls that wait there.
 pub struct Service {
@@ -86,6 +86,8 @@ pub struct Service {
     key_window: KeyWindow,
     /// The level to which this replica has asked to raise the state.
     asked_level: Level,
+    /// Since when a majority could raise the state to a level that is served.
+    unrisen_since: Option<Instant>,
     /// Whether it has sent a level and a limit ahead of its first calls.
     has_opened: bool,
 
@@ -123,6 +125,7 @@ impl Service {
             voter: Voter::default(),
             key_window: KeyWindow::default(),
             asked_level: Level::default(),
+            unrisen_since: None,
             has_opened: false,
             refused: Refused::default(),
             item_events: ItemEvents::default(),

@@ -6,11 +6,16 @@
 //! The rise to this release's level needs all replicas, because no replica of the previous release takes part afterwards. A
 //! replica that holds the upgrade announces the previous level. So one such replica keeps the way back open.
 
+use std::time::Duration;
+
 use crate::core::jobs::service::{Cluster, Service};
 use crate::core::messages::event::Unavailable;
 use crate::core::planted::planted;
 use crate::model::operation::{InternalOp, Operation};
 use crate::model::types::{Instant, Level, ReplicaId};
+
+/// How long the rise waits for all replicas while no call waits for it. At a start, the others usually join a moment later.
+const WAIT_FOR_ABSENT: Duration = Duration::from_millis(500);
 
 impl Service {
     /// Raises the level as far as it can now. If calls wait for that, the limit follows.
@@ -21,7 +26,10 @@ impl Service {
         if cluster.all_take_part() {
             self.raise_for_all(cluster);
         } else if self.reached_level() < Level::PREVIOUS && cluster.is_caught_up() {
-            self.raise_without_absent(cluster);
+            let since = *self.unrisen_since.get_or_insert(now);
+            if self.awaits_opening() || now.since(since) >= WAIT_FOR_ABSENT {
+                self.raise_without_absent(cluster);
+            }
         }
         self.send_first_limit(cluster, now);
     }
