@@ -438,8 +438,10 @@ fn a_new_cluster_sets_no_limit_before_its_level() {
 /// The power fails during `recover --accept-loss`, and the end of the log that was set aside had never been synced.
 #[test]
 fn an_interrupted_recovery_keeps_what_it_has_read() {
-    let options = Options::of_seed(202_701_041_300_381).with_lost_majority();
-    assert!(World::new(options, None).run().probes.of("loss_accepted_in_part") > 0);
+    // This seed reaches that only without the entries of the level and the limit.
+    let options = Options { opens: false, ..Options::of_seed(202_701_041_300_381) };
+    let run = World::new(options.with_lost_majority(), None).run();
+    assert!(run.probes.of("loss_accepted_in_part") > 0);
 }
 
 /// The only replica's disk takes 5 s for each sync.

@@ -30,6 +30,7 @@
 //! sync MS rX DURATION          its syncs take so long from then on
 //! hang MS rX                   its disk hangs: no sync ends
 //! unhang MS rX                 its disk works again
+//! unreadable MS rX             its storage cannot read the log back
 //! copy MS rX                   a copy is made of its disk
 //! put-back MS rX               its process ends, and starts with the copy
 //! wait-for-all rX              it always starts with --wait-for-all
@@ -100,6 +101,7 @@ pub(crate) enum Told {
     CopyDisk(usize),
     Hang(usize),
     Unhang(usize),
+    LogUnreadable(usize),
     /// Its syncs take so long from now on.
     Sync(usize, u64),
     Cut(usize, usize),
@@ -316,6 +318,7 @@ fn play(script: &str, planted: Option<PlantedBug>) -> String {
             ["restart", at, node] => events.push((time(at), Told::Restart(replica(node)))),
             ["leave", at, node] => events.push((time(at), Told::Leave(replica(node)))),
             ["roll-back", at, node] => events.push((time(at), Told::RollBack(replica(node)))),
+            ["unreadable", at, node] => events.push((time(at), Told::LogUnreadable(replica(node)))),
             ["wipe", at, node] => {
                 events.push((time(at), Told::LoseDisk(replica(node), Loss::Wiped)));
             }

@@ -76,6 +76,14 @@ impl Bodies {
         self.pushed.extend(items.map(|item| (Stub::of(0, &item.shared()), item.clone())));
     }
 
+    /// A worker sends these results. Each is stored with the name of its child's queue.
+    pub(crate) fn note_results<'a>(&mut self, results: impl Iterator<Item = &'a Content>) {
+        for result in results {
+            let named = |queue| Content::new(0, vec![("queue", queue)], result.body());
+            self.note_pushed(crate::flows::QUEUES.map(named).iter());
+        }
+    }
+
     /// What was pushed for a stub. Only its push time can be another, which a replica has put into the agreed order.
     pub(crate) fn content(&mut self, stub: Stub, entries: &[Entry]) -> &Content {
         let key = Stub { number: 0, ..stub };

@@ -228,7 +228,6 @@ fn signals_and_failure_handlers_are_those_of_the_model_beside_all_other_features
         "KeyAmbiguous",
         "checkpoint_hidden",
         "checkpoint_home_again",
-        "firing_beside_flow",
         "flow_frees_group",
         "handler_long",
         "handler_exempt",
@@ -261,6 +260,33 @@ fn signals_and_failure_handlers_are_those_of_the_model_beside_all_other_features
         "wake_exempt",
     ];
     run_seeds(&[100, 300], 300, &expected, 2);
+}
+
+/// The seeds reach this only once in a hundred runs.
+#[test]
+fn a_firing_is_skipped_beside_a_flow_with_its_key() {
+    let mut run = Run::new(0, 0, BTreeMap::new());
+    run.open(Level::HIGHEST);
+    let options = ItemOptions { key: Some("k".into()), ..Default::default() };
+    let (item, next) = (Content::with_options(1, &options, Vec::new(), b"1"), run.occurrence());
+    let [name, cron, zone] = ["s", "a", "UTC"].map(Into::into);
+    let (items, skips) = (vec![item.clone()], Default::default());
+    let schedule = Schedule { name, cron, zone, item, next, last: 0, skips };
+    let (queues, extras) = (vec!["mail".into()], Default::default());
+    let checkpoint = Some(Content::of_body(b"step"));
+    for work in [
+        JobOp::Push { queue: "mail".into(), items },
+        JobOp::Receive { queues, most: 1, lease: None, extras },
+        JobOp::Save(Save { lease: 1, version: 1, checkpoint, ..Default::default() }),
+        JobOp::SetSchedule { queue: "mail".into(), schedule },
+    ] {
+        run.execute(work.into()).unwrap();
+    }
+    let (_, version, _) = run.unbroken.firings().next().unwrap();
+    let (now, later) = (next.time, next.time + 1_000);
+    let next = Occurrence { time: later, local: later };
+    run.execute(InternalOp::Fire { version, now, at: now, next }.into());
+    assert_eq!(run.model.seen.get("firing_beside_flow"), Some(&1));
 }
 
 /// One `Due` expires a job, and then ends the sleep of a parent with its key. The handler comes between them.

@@ -3,8 +3,8 @@
 //! any list is lost at a time.
 
 use ftqueue::testing::{
-    CallId, Configuration, Configure, Event, Executed, Instant, List, MAX_REPLICAS, Operation,
-    Refusal, ReplicaId, ReplicaSet, Reply, address_in, ids_of,
+    CallId, Configuration, Configure, Event, Executed, Instant, Level, List, MAX_REPLICAS,
+    Operation, Refusal, ReplicaId, ReplicaSet, Reply, address_in, ids_of,
 };
 
 use super::machines::{address_of, id_of, machine_at};
@@ -61,7 +61,7 @@ impl World {
                     self.start(index);
                 }
             }
-        } else if !self.list.is_away {
+        } else if !self.list.is_away && self.levels().any(|level| level >= Level::PREVIOUS) {
             let is_idle = self.list.seen.in_force && self.list.asked.is_empty();
             if self.list.random.per_mille(if is_idle { 500 } else { 80 }) {
                 self.plan();

@@ -66,6 +66,11 @@ impl World {
             }
             Told::Crash(node) => self.crash(node, true),
             Told::Restart(node) => self.start(node),
+            Told::LogUnreadable(node) => {
+                self.story_line(format_args!("r{node}        cannot read its log back"));
+                self.nodes[node].inbox.push(ftqueue::testing::Event::LogUnreadable);
+                self.wake_soon(node);
+            }
             Told::RollBack(node) => {
                 self.options.not_upgraded.push(node);
                 self.start(node);

@@ -58,6 +58,9 @@ impl World {
         workers.calls[index].invoked = self.now;
         let call = workers.calls[index].clone();
         self.bodies.note_pushed(call.work.contents());
+        if let JobOp::Finish { for_parents, .. } = &call.work {
+            self.bodies.note_results(for_parents.results.iter().map(|(_, result)| result));
+        }
         self.story_line(format_args!("r{node}        is asked {}", describe_work(&call.work)));
         if self.nodes[node].replica.is_none() {
             return self.end_work(index, Outcome::NotExecuted);
