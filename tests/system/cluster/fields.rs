@@ -159,6 +159,7 @@ fn usual(kind: &MessageDescriptor) -> DynamicMessage {
     {
         let value = match field.name() {
             "cron" => Value::String("0 0 1 1 *".to_owned()),
+            "release" => Value::String("0.7.0".to_owned()),
             "action" | "states" => Value::EnumNumber(1),
             "clear_overrides" => Value::String("*".to_owned()),
             // Elsewhere there is a body instead.

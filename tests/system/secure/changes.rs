@@ -152,7 +152,8 @@ async fn an_open_cluster_is_secured_without_a_failed_call() {
     let before = counts().await;
     secured.goes_on().await;
     client(&cluster, ClientOptions::default()).id(1).await.unwrap();
-    assert_eq!(counts().await, before.map(|count| count + 1));
+    // A new client first checks the release.
+    assert_eq!(counts().await, before.map(|count| count + 2));
 
     change(&cluster, IN_FORCE, || site.write("callers.toml", &callers)).await;
     for keys in [format!("{key}{well_known}"), key] {

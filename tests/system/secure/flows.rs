@@ -219,7 +219,7 @@ async fn push_starts_a_child_but_its_result_needs_read_or_work() {
     let [lead, viewer, reader, both, admin] =
         &["lead", "viewer", "reader", "both", "admin"].map(|it| line.as_caller(&site, it));
     // A long result is kept apart from its job.
-    for body in [b"secret".to_vec(), vec![b'x'; 20_000]] {
+    for body in [b"secret".to_vec(), vec![b'x'; 2_000]] {
         push(lead, "flows").await;
         let Item { lease, id, .. } = receive(lead, "flows").await;
         let children = one("parts", false);

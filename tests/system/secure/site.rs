@@ -72,7 +72,8 @@ impl Site {
     /// Runs a command as a caller.
     pub(crate) fn run(&self, cluster: &Cluster, caller: &str, words: &[&str]) -> Ran {
         let (ca, token) = (self.path("ca.pem"), self.path(&format!("{caller}.token")));
-        let flags = ["--endpoints", &endpoints(cluster), "--tls-ca", &ca, "--token-file", &token];
+        let flag = if words[0] == "health" { "--endpoint" } else { "--endpoints" };
+        let flags = [flag, &endpoints(cluster), "--tls-ca", &ca, "--token-file", &token];
         run(&[&words[..1], &flags, &words[1..]].concat())
     }
 
