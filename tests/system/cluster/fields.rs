@@ -84,7 +84,10 @@ impl Random {
             });
             return single.chain(many).map(Value::Map).collect();
         }
-        let values = self.of_kind(&field.kind());
+        let mut values = self.of_kind(&field.kind());
+        if field.name() == "release" {
+            values.extend(["0.7.0", "0.0.0", "0.7"].map(|it| Value::String(it.to_owned())));
+        }
         if !field.is_list() {
             return values;
         }
@@ -159,7 +162,6 @@ fn usual(kind: &MessageDescriptor) -> DynamicMessage {
     {
         let value = match field.name() {
             "cron" => Value::String("0 0 1 1 *".to_owned()),
-            "release" => Value::String("0.7.0".to_owned()),
             "action" | "states" => Value::EnumNumber(1),
             "clear_overrides" => Value::String("*".to_owned()),
             // Elsewhere there is a body instead.
