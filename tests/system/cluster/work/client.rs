@@ -77,9 +77,10 @@ async fn a_client_sends_nothing_until_the_upgrade_has_finished_but_the_commands_
         ];
         let sent = tokio::process::Command::from(command(&cluster, &words)).output().await.unwrap();
         assert!(sent.status.success(), "{sent:?}");
+        // A send with options is a `Commit`. The command makes no other call.
         assert_eq!(
             ["push", "commit", "get_key", "check_release"].map(|it| proxy.count(it)),
-            [1, 0, 0, checks]
+            [0, 1, 0, checks]
         );
     }
 }
