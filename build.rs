@@ -8,6 +8,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{env, fs};
 
+use protox::prost_reflect::prost::Message as _;
+
 fn main() -> Result<(), Box<dyn Error>> {
     choose_system_calls();
     set_version();
@@ -42,6 +44,11 @@ fn generate_grpc() -> Result<(), Box<dyn Error>> {
     compiler
         .open_files(["ftqueue", "queues", "monitor"].map(|it| format!("ftqueue/v1/{it}.proto")))?;
     fs::write(out.join("descriptors.bin"), compiler.encode_file_descriptor_set())?;
+    // Apart, so that no replica of a cluster shows these calls.
+    compiler.open_file("ftqueue/v1/testing.proto")?;
+    let mut testing = compiler.file_descriptor_set();
+    testing.file.retain(|file| file.name().ends_with("/testing.proto"));
+    fs::write(out.join("testing.bin"), testing.encode_to_vec())?;
     fs::write(out.join("calls.rs"), calls::generate(&compiler.descriptor_pool())?)?;
     tonic_prost_build::configure()
         .build_transport(false)

@@ -17,7 +17,7 @@ const GROUPS: [(&str, &str); 10] = [
         "backup restore export import inspect check-bodies check-replicas recover",
     ),
     ("Secure a cluster", "certs token callers"),
-    ("Measure and check", "bench check-history"),
+    ("Test and measure", "test-server bench check-history"),
     ("Queues of integers", "create destroy id push pop top size shell"),
     ("Set up your shell", "completions manual"),
 ];

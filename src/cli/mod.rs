@@ -81,6 +81,9 @@ enum Command {
     /// Run a whole cluster on this machine, until Ctrl-C
     Cluster(cluster::ClusterArguments),
 
+    /// Run a replica for one test, with a clock that the test moves
+    TestServer(serve::test_server::TestServerArguments),
+
     #[command(flatten)]
     Queues(QueuesCommand),
 
@@ -152,7 +155,13 @@ enum Command {
 impl Command {
     /// Whether warnings belong in the command's own log, or were given by the `ftqueue` that started it.
     fn has_a_log(&self) -> bool {
-        matches!(self, Self::Serve(_) | Self::EchoServer(_) | Self::Queues(QueuesCommand::Guard))
+        matches!(
+            self,
+            Self::Serve(_)
+                | Self::TestServer(_)
+                | Self::EchoServer(_)
+                | Self::Queues(QueuesCommand::Guard)
+        )
     }
 }
 
@@ -177,6 +186,7 @@ pub fn run() -> ExitCode {
     }
     let result = match command {
         Command::Serve(arguments) => Ok(serve::run(*arguments, &unknown)),
+        Command::TestServer(arguments) => serve::test_server::run(&arguments),
         Command::Cluster(arguments) => block_on(Box::pin(cluster::run(arguments))),
         Command::Queues(command) => block_on(Box::pin(queues::run(command))),
         Command::Call(call) => block_on(Box::pin(call::run(call))),

@@ -52,7 +52,7 @@ fn every_flag_is_an_environment_variable() {
                 &["parent", "with_children", "flow_jobs", "events", "batch_queue", "result"],
                 &["annotations", "remove_annotations", "deleted"],
                 &["on_failure", "no_on_failure", "exempt_wakes", "no_exempt_wakes"],
-                &["from_start", "idempotency_key"],
+                &["from_start", "idempotency_key", "port", "stop_with_stdin"],
                 &["key_scope", "burst", "burst_per_group", "keep_arguments", "no_keep_arguments"],
                 &["task_attempts", "default_attempts", "failed", "output", "remove"],
                 &["is_override", "clear_override", "clear_overrides"],

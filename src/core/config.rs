@@ -118,6 +118,8 @@ pub struct Config {
     pub opens_cluster: bool,
     /// None if it does not compare its state, and ignores verdicts. Otherwise its driver must serve `Service::take_unhashed`.
     pub compare: Option<ComparePace>,
+    /// Makes a lone replica a test server, whose clock stands at this time, in milliseconds since 1970.
+    pub test_start: Option<u64>,
     /// A bug that tests must catch. It has no effect without the feature `planted-bugs`.
     pub planted: Option<PlantedBug>,
 }
@@ -172,6 +174,7 @@ impl Config {
             holds_upgrade: false,
             opens_cluster: true,
             compare: None,
+            test_start: None,
             planted: None,
         })
     }

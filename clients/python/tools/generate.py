@@ -21,7 +21,7 @@ ROOT = Path(__file__).resolve().parents[3]
 PLAIN = "clients/python/src/ftqueue/_plain"
 SERVICE_CONFIG = "deploy/grpc-service-config.json"
 HEADER = "Generated from proto/ by clients/python/tools/generate.py. Do not edit.\n"
-OF_PACKAGE = ["ftqueue/v1/ftqueue.proto", "ftqueue/v1/queues.proto"]
+OF_PACKAGE = ["ftqueue/v1/ftqueue.proto", "ftqueue/v1/queues.proto", "ftqueue/v1/testing.proto"]
 
 
 def generate() -> dict[str, str]:
@@ -82,7 +82,7 @@ def _service_config(calls: list[Any]) -> str:
     rows = sorted(
         f'        {{ "service": "{call.containing_service.full_name}", "method": "{call.name}" }}'
         for call in calls
-        if api.option(call, "repeat") == "REPEAT_UNSAFE"
+        if api.option(call, "repeat") == "REPEAT_UNSAFE" and call.containing_service.name != "Testing"
     )
     before, after = re.split(r'(?:.*"method":.*\n)+', (ROOT / SERVICE_CONFIG).read_text())
     return before + ",\n".join(rows) + "\n" + after

@@ -208,6 +208,10 @@ pub(crate) struct ServeArguments {
     #[arg(long = memory::arenas::SECOND_RUN, hide = true)]
     pub(super) is_second_run: bool,
 
+    /// Only `ftqueue test-server` sets it: see `Config::test_start`.
+    #[arg(skip)]
+    pub(super) test_start: Option<u64>,
+
     #[command(flatten)]
     pub(super) security: SecurityArguments,
 }

@@ -14,6 +14,7 @@ pub(super) mod secret;
 mod security;
 mod sockets;
 mod sqs;
+pub(super) mod test_server;
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
@@ -66,6 +67,7 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
     config.joins |= arguments.join;
     config.waits_for_all = arguments.wait_for_all;
     config.holds_upgrade = arguments.hold_upgrade;
+    config.test_start = arguments.test_start;
     let Members(addresses) = arguments.cluster;
     config.max_datagram = arguments.max_datagram;
     config.offload = !arguments.no_offload;

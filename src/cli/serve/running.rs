@@ -1,5 +1,6 @@
 //! Starting the tasks of a replica, and ending them in order.
 
+use std::io::{self, Write as _};
 use std::time::Duration;
 
 use bytesize::ByteSize;
@@ -18,7 +19,9 @@ use crate::net::tasks::erased;
 use crate::server::api::{self, Security};
 use crate::server::metrics;
 use crate::server::monitor::Monitor;
-use crate::server::runtime::{self, Backups, DRAIN_TIME, Durability, NotStarted, Start};
+use crate::server::runtime::{
+    self, Backups, DRAIN_TIME, Durability, Handle, NotStarted, Readiness, Start,
+};
 
 /// How long connections may take to close once all calls are answered.
 const CLOSE_TIME: Duration = Duration::from_secs(1);
@@ -49,7 +52,8 @@ pub(super) async fn run_until_told(
     let (stop, stopping) = watch::channel(false);
     let durability = start.durability;
     let replication = tokio::runtime::Handle::current();
-    let settings = api::Settings { durability, memory: memory.bytes, replication };
+    let test_start = start.config.test_start;
+    let settings = api::Settings { durability, memory: memory.bytes, replication, test_start };
     let started = tokio::select! {
         started = runtime::start(start, stopping.clone()) => started,
         signal = signals.next() => {
@@ -77,6 +81,9 @@ pub(super) async fn run_until_told(
     tokio::spawn(erased(handle.clone().follow(key)));
     let callers = sockets.runtime;
     callers.spawn(erased(trim::follow_queues(handle.clone())));
+    if test_start.is_some() {
+        tokio::spawn(erased(print_once_ready(sockets.grpc.local(), handle.clone())));
+    }
     let listen = |socket| listen(socket, &callers);
     let http = sockets
         .http
@@ -139,6 +146,14 @@ pub(super) async fn run_until_told(
             logs::end();
             std::process::exit(128 + signal);
         }
+    }
+}
+
+/// Tells a test where its server is.
+async fn print_once_ready(address: String, replica: Handle) {
+    if replica.readiness().wait_for(|it| *it == Readiness::Ready).await.is_ok() {
+        // A test that is gone has also closed the standard input.
+        drop(writeln!(io::stdout(), "{address}"));
     }
 }
 

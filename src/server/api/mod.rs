@@ -43,8 +43,8 @@ use self::transport::{compression, connections, refusals};
 use crate::net::proto::ft_queue_admin_server::FtQueueAdminServer;
 use crate::net::proto::ft_queue_server::FtQueueServer;
 use crate::net::proto::monitor_server::MonitorServer;
-use crate::net::tasks;
 use crate::net::tls::Protocol;
+use crate::net::{proto, tasks};
 use crate::server::monitor::Monitor;
 use crate::server::runtime::{Backups, Durability, Handle};
 
@@ -80,6 +80,8 @@ pub(crate) struct Settings {
     pub(crate) memory: u64,
     /// The runtime of the replication thread. The edge can run on it, or on other threads.
     pub(crate) replication: tokio::runtime::Handle,
+    /// Only in a test server: the time at which its clock stands, in milliseconds since 1970.
+    pub(crate) test_start: Option<u64>,
 }
 
 /// Where callers connect.
@@ -142,13 +144,18 @@ pub(crate) async fn serve(
     let executor = || executor::Executor::new(replica.clone(), gate.clone());
     let queues = queues::bounded(queues::QueuesService::new(executor(), grace, &capacity));
     let queue = FtQueueServer::new(integers::Service::new(executor()));
-    let routes = Routes::default()
+    let (mut routes, mut descriptors) = (Routes::default(), vec![proto::DESCRIPTORS]);
+    if let Some(start) = settings.test_start {
+        routes = routes.add_service(queues::testing::service(replica.clone(), start));
+        descriptors.push(proto::TEST_DESCRIPTORS);
+    }
+    let routes = routes
         .add_service(queue.max_decoding_message_size(MAX_REQUEST))
         .add_service(queues)
         .add_service(admin.max_decoding_message_size(MAX_REQUEST))
         .add_service(monitor.max_decoding_message_size(MAX_REQUEST))
         .add_service(health.max_decoding_message_size(MAX_REQUEST))
-        .add_service(reflection::service()?.max_decoding_message_size(MAX_REQUEST));
+        .add_service(reflection::service(&descriptors)?.max_decoding_message_size(MAX_REQUEST));
     let service = ServiceBuilder::new()
         .layer(calls)
         .layer(identify::Identify(gate.clone()))
@@ -165,7 +172,7 @@ pub(crate) async fn serve(
         |port, protocol| connections::accept(port, protocol, gate.clone(), permits.clone());
     let (tell, stopping) = watch::channel(false);
     let (grpc, mut others) = (BoxCloneSyncService::new(service.clone()), Vec::new());
-    let bridge = Arc::new(http::Bridge::new(grpc.clone()));
+    let bridge = Arc::new(http::Bridge::new(grpc.clone(), descriptors));
     let connect = http::grpc_port::router(bridge.clone(), ports.has_connect, &capacity);
     let (http_1, http_2) = connections::by_version(accept(ports.grpc, Protocol::Grpc));
     others.push(tasks::spawn(http::serve(http_1, connect.clone(), http::IDLE, stopping.clone())));

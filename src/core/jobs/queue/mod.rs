@@ -43,6 +43,7 @@ pub(crate) use events::action::Action;
 pub use events::activity::ItemEvents;
 pub(crate) use events::activity::{Activity, MOST_ACTIVE};
 pub(crate) use events::change::Change;
+pub(crate) use events::ledger::{Left, Listed};
 pub(crate) use events::recorder::Recording;
 pub(crate) use events::tracebacks::{AddedTracebacks, WaitingTracebacks};
 pub(crate) use items::error::NOT_KEPT;

@@ -86,7 +86,10 @@ impl Service {
             } else {
                 let executed = self.state.deliver(origin, operation);
                 self.image_if_begun();
-                self.refills.follow(&mut self.state.queues, origin == self.me);
+                // A refill comes after real time, and a test server has none.
+                let refills = origin == self.me && self.test_clock.is_none();
+                self.refills.follow(&mut self.state.queues, refills);
+                self.settle_test(operation);
                 executed
             };
             // Only the origin has calls. Some go on, such as a receive that waits for items.

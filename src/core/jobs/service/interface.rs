@@ -133,6 +133,7 @@ impl Service {
 
     /// A turn begins, before the ring runs.
     pub(crate) fn begin_turn(&mut self, cluster: &impl Cluster, now: Instant) {
+        self.begin_test_turn(cluster, now);
         self.advance_upgrade(cluster, now);
         self.compare(cluster, now);
         self.keep_calendar(cluster, now);

@@ -21,6 +21,7 @@
 //! freeing   the memory of deleted queues
 //! key_window  for how long idempotency keys are remembered
 //! report    what the runtime and people can ask
+//! test_server  the clock that a test moves
 //! bugs      planted bugs, for tests
 //! ```
 
@@ -39,6 +40,7 @@ mod freeing;
 mod key_window;
 mod report;
 mod space;
+mod test_server;
 mod upgrade;
 
 pub(crate) use self::calls::admit::Call;
@@ -62,6 +64,7 @@ use self::compare::voter::Voter;
 use self::freeing::Freeing;
 use self::key_window::KeyWindow;
 use self::space::SpaceUsage;
+use self::test_server::TestClock;
 use crate::core::config::Config;
 use crate::core::jobs::queue::ItemEvents;
 use crate::model::types::{Instant, Level, Member};
@@ -80,6 +83,8 @@ pub struct Service {
     ticks: Ticks,
     refills: Refills,
     calendar: Calendar,
+    /// Only in a test server.
+    test_clock: Option<TestClock>,
     space_usage: SpaceUsage,
     freeing: Freeing,
     voter: Voter,
@@ -120,6 +125,7 @@ impl Service {
             ticks: Ticks::default(),
             refills: Refills::default(),
             calendar: Calendar::default(),
+            test_clock: config.test_start.map(TestClock::at),
             space_usage: SpaceUsage::default(),
             freeing: Freeing::default(),
             voter: Voter::default(),

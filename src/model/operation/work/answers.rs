@@ -163,6 +163,27 @@ pub struct Item {
 }
 
 impl Item {
+    /// A ready item that was never handed out.
+    pub(crate) fn untried(queue: Name, id: u64, content: Content) -> Self {
+        Self {
+            queue,
+            id,
+            lease: 0,
+            content,
+            attempts: 0,
+            last_error: None,
+            suspect: false,
+            max_attempts: None,
+            state: State::Ready,
+            time_left: Duration::ZERO,
+            delay_end: None,
+            expires: None,
+            worker: None,
+            past: None,
+            flow: None,
+        }
+    }
+
     /// Its content, and then its checkpoint if it has one. Each can be a stub.
     pub fn contents(&self) -> impl Iterator<Item = &Content> {
         std::iter::once(&self.content).chain(self.flow.as_deref().and_then(Flow::checkpoint))

@@ -1,7 +1,7 @@
 //! The unary calls of the Connect protocol (connectrpc.com/docs/protocol), in JSON or protobuf.
 
 use std::collections::HashMap;
-use std::sync::{Arc, LazyLock};
+use std::sync::{Arc, OnceLock};
 
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse as _, Response};
@@ -22,7 +22,6 @@ use super::answer::Json;
 use super::json::from_json;
 use super::refusal::Refusal;
 use super::request::{Budget, LONGEST_OTHER, malformed};
-use crate::net::proto;
 use crate::server::api::bounds::capacity::LONGEST_PUSH;
 use crate::server::api::bounds::long_answers::owning;
 use crate::server::api::deadline;
@@ -41,8 +40,9 @@ pub(in crate::server::api) type Grpc = BoxCloneSyncService<Request<Body>, Respon
 /// Leads requests to the gRPC services.
 pub(in crate::server::api) struct Bridge {
     grpc: Grpc,
-    /// The unary methods, by path. A replica that gets only gRPC never needs their memory.
-    methods: LazyLock<HashMap<String, MethodDescriptor>>,
+    descriptors: Vec<&'static [u8]>,
+    /// Their unary methods, by path. A replica that gets only gRPC never needs their memory.
+    methods: OnceLock<HashMap<String, MethodDescriptor>>,
     budget: Budget,
 }
 
@@ -53,13 +53,14 @@ pub(super) enum Format {
 }
 
 impl Bridge {
-    pub(in crate::server::api) fn new(grpc: Grpc) -> Self {
-        Self { grpc, methods: LazyLock::new(methods), budget: Budget::of(Pool::HttpBodies) }
+    pub(in crate::server::api) fn new(grpc: Grpc, descriptors: Vec<&'static [u8]>) -> Self {
+        Self { grpc, descriptors, methods: OnceLock::new(), budget: Budget::of(Pool::HttpBodies) }
     }
 
     /// The unary method at this path.
     pub(super) fn method(&self, path: &str) -> Result<&MethodDescriptor, Refusal> {
-        self.methods.get(path).ok_or_else(|| Refusal::unknown_path(path))
+        let methods = self.methods.get_or_init(|| methods(&self.descriptors));
+        methods.get(path).ok_or_else(|| Refusal::unknown_path(path))
     }
 
     /// Calls the method that `head` names. `message` is awaited only once the caller is known and the call has a permit.
@@ -98,9 +99,9 @@ impl Bridge {
     }
 }
 
-fn methods() -> HashMap<String, MethodDescriptor> {
+fn methods(descriptors: &[&[u8]]) -> HashMap<String, MethodDescriptor> {
     let mut pool = DescriptorPool::new();
-    for files in [proto::DESCRIPTORS, tonic_health::pb::FILE_DESCRIPTOR_SET] {
+    for files in descriptors.iter().copied().chain([tonic_health::pb::FILE_DESCRIPTOR_SET]) {
         pool.decode_file_descriptor_set(files).expect("the build has made these descriptors");
     }
     let mut methods = HashMap::new();

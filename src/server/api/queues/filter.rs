@@ -149,7 +149,7 @@ impl Check {
     }
 
     fn time(&mut self, field: &str, time: Option<prost_types::Timestamp>) -> Option<u64> {
-        let read = times::time(time?);
+        let read = times::replica_time(time?);
         if read.is_none() {
             self.wrong(field, "is before 1970, or far too late");
         }

@@ -16,6 +16,7 @@ mod response;
 pub(super) mod scopes;
 mod settings;
 mod signals;
+pub(super) mod testing;
 pub(super) mod times;
 mod topics;
 mod tracebacks;

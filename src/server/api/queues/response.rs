@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use prost::Message as _;
 
-use super::times::{duration, now, timestamp};
+use super::times::{date, duration, now, timestamp};
 use crate::model::operation::work::limits::{MAX_ANSWER, MAX_NAME};
 use crate::model::operation::work::{
     Content, Flow, Item, KeyStatus, Past, Saved, Schedule, Source, State,
@@ -68,7 +68,7 @@ pub(super) fn item(item: Item, as_text: bool) -> proto::Item {
         state: state_of(state).into(),
         body_lost,
         group: text(options.group),
-        due_time: due.map(timestamp),
+        due_time: options.due_time.map(date).or_else(|| due.map(timestamp)),
         priority: options.priority.unwrap_or(0),
         key: text(options.key),
         replace: options.replace.is_some(),
@@ -105,7 +105,7 @@ pub(super) fn listed(listed: Item, as_text: bool) -> proto::Item {
 pub(super) fn schedule(queue: &str, schedule: &Schedule, as_text: bool) -> proto::Schedule {
     let Schedule { name, cron, zone, item, next: _, last: _, skips } = schedule;
     let options = item.options();
-    let time = |time: u64| (time > 0).then(|| timestamp(time));
+    let time = |time: u64| (time > 0).then(|| date(time));
     let (body, body_text) = body(item, as_text);
     proto::Schedule {
         queue: queue.to_owned(),
@@ -126,7 +126,7 @@ pub(super) fn schedule(queue: &str, schedule: &Schedule, as_text: bool) -> proto
             key_scope: text(options.key_scope),
             max_age: options.max_age.map(Duration::from_millis).map(duration),
         }),
-        next_time: Some(timestamp(crate::core::jobs::cron::next_time(schedule))),
+        next_time: Some(date(crate::core::jobs::cron::next_time(schedule))),
         last_time: time(schedule.last_pushed()),
         skipped: skips.count,
         last_skipped_time: time(skips.last),

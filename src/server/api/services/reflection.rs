@@ -15,8 +15,6 @@ use tonic_reflection::pb::v1::{ErrorResponse, ServerReflectionRequest, ServerRef
 use tonic_reflection::server::{Builder, Error};
 use tower::util::BoxCloneSyncService;
 
-use crate::net::proto;
-
 /// The path that tools use for the v1alpha version of reflection.
 const VERSION_1_ALPHA: &str = "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo";
 /// The path at which both versions are answered.
@@ -32,13 +30,15 @@ pub(in crate::server::api) struct Reflection {
     library: Library,
 }
 
-/// Makes the service.
+/// Makes the service, for the calls that these `descriptors` have.
 ///
 /// # Errors
 /// When the descriptors cannot be read.
-pub(in crate::server::api) fn service() -> Result<ServerReflectionServer<Reflection>, Error> {
-    let library = Builder::configure()
-        .register_encoded_file_descriptor_set(proto::DESCRIPTORS)
+pub(in crate::server::api) fn service(
+    descriptors: &[&'static [u8]],
+) -> Result<ServerReflectionServer<Reflection>, Error> {
+    let library = (descriptors.iter().copied())
+        .fold(Builder::configure(), Builder::register_encoded_file_descriptor_set)
         .register_encoded_file_descriptor_set(tonic_types::pb::FILE_DESCRIPTOR_SET)
         .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
         .register_encoded_file_descriptor_set(tonic_reflection::pb::v1::FILE_DESCRIPTOR_SET)

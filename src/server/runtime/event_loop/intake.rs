@@ -143,6 +143,7 @@ impl EventLoop {
                 answer.send((report, self.counters.clone())).ok();
             }
             Some(Query::Read(read)) => read(self.replica.service().queues()),
+            Some(Query::Test(change)) => change(self.replica.service_mut()),
             Some(Query::Image(answer)) => {
                 answer.send(self.replica.make_image(&mut self.effects)).ok();
             }

@@ -51,4 +51,7 @@ CALLS = {
     'Unsubscribe': Call('REPEAT_SAFE', []),
     'ListSubscriptions': Call('REPEAT_SAFE', []),
     'CheckRelease': Call('REPEAT_SAFE', []),
+    'Advance': Call('REPEAT_UNSAFE', []),
+    'Take': Call('REPEAT_UNSAFE', []),
+    'ListJobs': Call('REPEAT_SAFE', []),
 }

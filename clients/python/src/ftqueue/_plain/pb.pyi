@@ -1828,5 +1828,83 @@ class CheckReleaseRequest(_message.Message):
 class CheckReleaseResponse(_message.Message):
     __slots__ = ()
     def __init__(self) -> None: ...
+import datetime
+
+from google.protobuf import duration_pb2 as _duration_pb2
+from google.protobuf.internal import containers as _containers
+from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
+from google.protobuf import descriptor as _descriptor
+from google.protobuf import message as _message
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
+
+
+class AdvanceRequest(_message.Message):
+    __slots__ = ("by", "until_ready")
+    BY_FIELD_NUMBER: _ClassVar[int]
+    UNTIL_READY_FIELD_NUMBER: _ClassVar[int]
+    by: _duration_pb2.Duration
+    until_ready: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, by: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., until_ready: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class AdvanceResponse(_message.Message):
+    __slots__ = ("passed", "ready")
+    PASSED_FIELD_NUMBER: _ClassVar[int]
+    READY_FIELD_NUMBER: _ClassVar[int]
+    passed: _duration_pb2.Duration
+    ready: bool
+    def __init__(self, passed: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., ready: _Optional[bool] = ...) -> None: ...
+
+class TakeRequest(_message.Message):
+    __slots__ = ("queues", "job")
+    QUEUES_FIELD_NUMBER: _ClassVar[int]
+    JOB_FIELD_NUMBER: _ClassVar[int]
+    queues: _containers.RepeatedScalarFieldContainer[str]
+    job: JobId
+    def __init__(self, queues: _Optional[_Iterable[str]] = ..., job: _Optional[_Union[JobId, _Mapping]] = ...) -> None: ...
+
+class TakeResponse(_message.Message):
+    __slots__ = ("item",)
+    ITEM_FIELD_NUMBER: _ClassVar[int]
+    item: Item
+    def __init__(self, item: _Optional[_Union[Item, _Mapping]] = ...) -> None: ...
+
+class ListJobsRequest(_message.Message):
+    __slots__ = ("page_token",)
+    PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    page_token: str
+    def __init__(self, page_token: _Optional[str] = ...) -> None: ...
+
+class ListJobsResponse(_message.Message):
+    __slots__ = ("jobs", "next_page_token")
+    JOBS_FIELD_NUMBER: _ClassVar[int]
+    NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    jobs: _containers.RepeatedCompositeFieldContainer[ListedJob]
+    next_page_token: str
+    def __init__(self, jobs: _Optional[_Iterable[_Union[ListedJob, _Mapping]]] = ..., next_page_token: _Optional[str] = ...) -> None: ...
+
+class ListedJob(_message.Message):
+    __slots__ = ("item", "end", "delay", "ttl")
+    class End(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        END_UNSPECIFIED: _ClassVar[ListedJob.End]
+        END_DONE: _ClassVar[ListedJob.End]
+        END_MOVED: _ClassVar[ListedJob.End]
+        END_REMOVED: _ClassVar[ListedJob.End]
+        END_PUBLISHED: _ClassVar[ListedJob.End]
+    END_UNSPECIFIED: ListedJob.End
+    END_DONE: ListedJob.End
+    END_MOVED: ListedJob.End
+    END_REMOVED: ListedJob.End
+    END_PUBLISHED: ListedJob.End
+    ITEM_FIELD_NUMBER: _ClassVar[int]
+    END_FIELD_NUMBER: _ClassVar[int]
+    DELAY_FIELD_NUMBER: _ClassVar[int]
+    TTL_FIELD_NUMBER: _ClassVar[int]
+    item: Item
+    end: ListedJob.End
+    delay: _duration_pb2.Duration
+    ttl: _duration_pb2.Duration
+    def __init__(self, item: _Optional[_Union[Item, _Mapping]] = ..., end: _Optional[_Union[ListedJob.End, str]] = ..., delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
 
 METHODS: dict[str, tuple[str, type[_message.Message]]]

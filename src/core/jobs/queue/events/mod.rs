@@ -6,10 +6,12 @@
 //! action    what operators did to which queue
 //! change    which settings and schedules a call changed
 //! tracebacks  where attempts failed
+//! ledger    all jobs that a test server has stored
 //! ```
 
 pub(super) mod action;
 pub(super) mod activity;
 pub(super) mod change;
+pub(super) mod ledger;
 pub(super) mod recorder;
 pub(super) mod tracebacks;

@@ -8,6 +8,7 @@ use twox_hash::XxHash3_64;
 
 use super::action::Action;
 use super::change::Change;
+use super::ledger::{Ledger, Left};
 use super::tracebacks::{AddedTracebacks, WaitingTracebacks};
 use crate::core::jobs::queue::bodies::Bodies;
 use crate::core::jobs::queue::digest::Digest;
@@ -22,7 +23,7 @@ use crate::model::operation::work::job_event::{
     EventKind, JobEvent, Position, QueueTag, Subject, encode_sender,
 };
 use crate::model::operation::work::limits::MAX_HEADER_BYTES;
-use crate::model::operation::work::{Content, State, Traceback};
+use crate::model::operation::work::{Content, Item, State, Traceback};
 use crate::model::operation::{Name, QueueId, Sender};
 
 /// How much of a body is noted, in bytes.
@@ -64,6 +65,8 @@ pub(in crate::core::jobs::queue) struct Recorder {
     pub(in crate::core::jobs::queue) notes_changes: bool,
     /// The error of the items that leave now.
     pub(in crate::core::jobs::queue) cause: &'static str,
+    /// Only in a test server.
+    pub(in crate::core::jobs::queue) ledger: Option<Box<Ledger>>,
 }
 
 impl Recorder {
@@ -105,6 +108,9 @@ impl Recorder {
         (pushed, task): (&Content, &[u8]),
         details: Option<&Details>,
     ) {
+        if let Some(ledger) = &mut self.ledger {
+            ledger.stored(Item::untried(queue.clone(), id, pushed.clone()));
+        }
         let event = JobEvent::new(EventKind::Pushed, id, Some(state));
         self.write_push(queue, named(event, task, details), pushed);
     }
@@ -132,6 +138,9 @@ impl Recorder {
         record: &ItemRecord,
         bodies: &Bodies,
     ) {
+        if let Some(ledger) = &mut self.ledger {
+            ledger.leaves(record.item(queue.name.clone(), id, 0), Left::Done);
+        }
         if self.next.is_some() {
             let keeps = queue.settings().keep_arguments && self.has_room_for_previews();
             let arguments = keeps.then(|| arguments(&record.value, bodies)).flatten();
@@ -164,6 +173,7 @@ impl Recorder {
         queue: &StoredQueue,
         id: u64,
     ) {
+        self.note_left(queue, id, if kind == EventKind::Done { Left::Done } else { Left::Removed });
         let error = self.cause.as_bytes();
         self.write_named(queue, JobEvent { error, ..JobEvent::new(kind, id, None) });
     }
@@ -175,14 +185,24 @@ impl Recorder {
         id: u64,
         to: (u64, &str),
     ) {
+        self.note_left(queue, id, Left::Moved);
         let target = (to.0, to.1.as_bytes());
         self.write_named(queue, JobEvent { target, ..JobEvent::new(EventKind::Moved, id, None) });
     }
 
     /// An item has just come from another queue.
     pub(in crate::core::jobs::queue) fn arrived(&mut self, queue: &StoredQueue, id: u64) {
+        if let Some(ledger) = &mut self.ledger {
+            queue.item(id, 0).into_iter().for_each(|item| ledger.stored(item));
+        }
         let state = queue.state_of(id).map(|(state, _)| state);
         self.write_named(queue, JobEvent::new(EventKind::Pushed, id, state));
+    }
+
+    fn note_left(&mut self, queue: &StoredQueue, id: u64, left: Left) {
+        if let Some(ledger) = &mut self.ledger {
+            queue.item(id, 0).into_iter().for_each(|item| ledger.leaves(item, left));
+        }
     }
 
     /// Notes an event with its item's task, group and key, if the queue has that item.

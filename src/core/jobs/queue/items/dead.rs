@@ -70,7 +70,7 @@ impl Dead {
     }
 
     /// The tick and the id of the item that has been stopping longest.
-    pub(super) fn first_stopping(&self) -> Option<(u64, u64)> {
+    pub(in crate::core::jobs::queue) fn first_stopping(&self) -> Option<(u64, u64)> {
         Some(self.unsettled.as_ref()?.stopping.first()?.0)
     }
 

@@ -92,6 +92,8 @@ const SHORT_RUN: u64 = 64;
 pub(in crate::core::jobs::queue) struct Now {
     pub(in crate::core::jobs::queue) clock: u64,
     pub(in crate::core::jobs::queue) level: Level,
+    /// Whether this is a test server, in which a retry delay has no jitter.
+    pub(in crate::core::jobs::queue) is_test: bool,
 }
 
 /// A queue.
@@ -468,7 +470,7 @@ impl StoredQueue {
         id: u64,
         lease: u64,
         seconds: Option<u32>,
-        Now { clock, level }: Now,
+        Now { clock, level, .. }: Now,
         has_memory: bool,
     ) -> bool {
         let Some(record) = self.record(id).filter(|record| record.is_claimed_by(lease)) else {

@@ -1,7 +1,5 @@
 //! Finds items of a queue: by state, by key, and page by page. One operation looks at [`MAX_TOUCHED`] items at most.
 
-use std::time::Duration;
-
 use super::StoredQueue;
 use super::scopes::Key;
 use crate::model::operation::QueueId;
@@ -117,25 +115,7 @@ impl StoredQueue {
     pub(in crate::core::jobs::queue) fn item(&self, id: u64, clock: u64) -> Option<Item> {
         let queue = self.name.clone();
         let Some(record) = self.record(id) else {
-            let content = self.ready().plain_runs().get(id)?.content();
-            let (lease, attempts, last_error, state) = (0, 0, None, State::Ready);
-            return Some(Item {
-                queue,
-                id,
-                lease,
-                content,
-                attempts,
-                last_error,
-                suspect: false,
-                max_attempts: None,
-                state,
-                time_left: Duration::ZERO,
-                delay_end: None,
-                expires: None,
-                worker: None,
-                past: None,
-                flow: None,
-            });
+            return Some(Item::untried(queue, id, self.ready().plain_runs().get(id)?.content()));
         };
         Some(record.item(queue, id, clock))
     }

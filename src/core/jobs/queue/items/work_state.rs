@@ -323,7 +323,7 @@ impl WorkState {
                 return self.fail(ready, id, Wait::Not { claimed: false }, now);
             }
             Released::Failed(delay) => {
-                let delay = delay.unwrap_or_else(|| retry_delay(&self.settings, &record));
+                let delay = delay.unwrap_or_else(|| retry_delay(&self.settings, &record, now));
                 return self.fail(ready, id, after(delay), now);
             }
             // Most slots of a burst are not given back. At the front, jobs that no worker can run would take them all.
@@ -501,12 +501,12 @@ fn shift_flows(
 }
 
 /// How many seconds an item waits after a failed attempt, unless its worker says so.
-fn retry_delay(settings: &Settings, record: &ItemRecord) -> u32 {
+fn retry_delay(settings: &Settings, record: &ItemRecord, now: Now) -> u32 {
     let doubled =
         settings.retry_delay.saturating_mul(1 << record.attempts.saturating_sub(1).min(30));
     // A long first delay is meant as it is, also if the maximum was left at its default.
     let delay = doubled.min(settings.max_retry_delay).max(settings.retry_delay);
-    if !settings.retry_jitter {
+    if !settings.retry_jitter || now.is_test {
         return delay;
     }
     let mut hash = Digest::new();

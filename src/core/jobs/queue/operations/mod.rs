@@ -26,6 +26,7 @@
 //! schedules      schedules, and their firing
 //! timers         what ends by itself
 //! refills        the slots of rates
+//! test_server    what differs in a test server
 //! actions        what the timeline shows of a call
 //! changes        what the audit log shows of a call
 //! ```
@@ -56,5 +57,6 @@ mod signals;
 mod store;
 mod subscriptions;
 mod superseded;
+mod test_server;
 mod timers;
 mod versions;

@@ -53,6 +53,7 @@ impl Queues {
         });
         let all = own.chain(strict.iter().filter_map(target)).map(|it| Target { leeway, ..it });
         let plan = self.plan(acked, all, last_body, &beside)?;
+        self.note_published(publications);
         self.store_results(results);
         let Outcome { mut ids, stored } = self.carry_out(acks, plan);
         let mut copies: Vec<_> =

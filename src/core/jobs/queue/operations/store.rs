@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::acks::Acked;
 use super::new_items::{NewBatch, Target};
+use super::test_server::follow_test_clock;
 use crate::core::jobs::queue::admission::arrivals::{Beside, Commit, Leeway, Load};
 use crate::core::jobs::queue::admission::quotas::Arrival;
 use crate::core::jobs::queue::bodies::Bodies;
@@ -162,7 +163,8 @@ impl Queues {
 
     /// What the state keeps of a new item. A long one takes the number after `last_body`.
     pub(super) fn reduce(&self, pushed: &Content, last_body: &mut u64) -> Content {
-        if !self.admission().keeps_stubs() {
+        // A test server lists its jobs with their bodies, long after they have left.
+        if !self.admission().keeps_stubs() || self.is_test() {
             return pushed.clone();
         }
         let kept = Bodies::reduce(pushed, *last_body + 1, self.level);
@@ -297,6 +299,9 @@ impl Queues {
             let ids = items.zip(kept).map(|(mut item, mut kept)| {
                 if let Some(stub) = kept.stub() {
                     shared.bodies.add(stub, item.pushed.clone());
+                }
+                if let Some(ledger) = &shared.recorder.ledger {
+                    follow_test_clock(ledger, &mut kept, &mut item.options);
                 }
                 let id = queue.ready().next_id().max(how.0);
                 let (state, details) = match &item.options {

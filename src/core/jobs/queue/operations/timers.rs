@@ -74,7 +74,10 @@ impl Queues {
     }
 
     fn end_due(&mut self) {
-        let clock = self.clock + u64::from(planted!(in self.planted, LeaseEndsEarly));
+        self.end_due_by(self.clock + u64::from(planted!(in self.planted, LeaseEndsEarly)));
+    }
+
+    pub(super) fn end_due_by(&mut self, clock: u64) {
         let now = Now { clock, ..self.now() };
         let mut budget = Budget { ends: MAX_TOUCHED, cleanings: MAX_TOUCHED };
         while let Some((id, next)) = self.next_due(clock, &mut budget) {
@@ -211,6 +214,6 @@ impl Queues {
 }
 
 /// The queue with the first time, unless that is later.
-fn first_until(times: &Ranking, until: u64) -> Option<QueueId> {
+pub(super) fn first_until(times: &Ranking, until: u64) -> Option<QueueId> {
     times.first().filter(|(time, _)| *time <= until).map(|(_, id)| *id)
 }

@@ -263,7 +263,12 @@ impl Queues {
     }
 
     pub(super) fn now(&self) -> Now {
-        Now { clock: self.clock, level: self.level }
+        Now { clock: self.clock, level: self.level, is_test: self.is_test() }
+    }
+
+    /// Whether this is the state of a test server.
+    pub(super) fn is_test(&self) -> bool {
+        self.recorder.ledger.is_some()
     }
 
     /// The sequence of the last executed call; 0 before the first.

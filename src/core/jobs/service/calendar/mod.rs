@@ -41,7 +41,7 @@ impl Service {
         let has_work = self.state.queues.next_timer().is_some()
             || self.state.queues.firings().next().is_some()
             || self.calls.unsent.holds_any();
-        let time = has_work.then(|| cluster.calendar(now)).flatten();
+        let time = has_work.then(|| self.calendar_time(cluster, now)).flatten();
         self.release_receives(now, time);
         let due = [self.send_due(cluster, now, time), self.send_firings(cluster, now, time)];
         self.calendar.due = due.into_iter().flatten().min();

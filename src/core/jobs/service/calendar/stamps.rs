@@ -27,7 +27,7 @@ impl Service {
         let Command::Job(work) = &mut operation.command else { return Ok(()) };
         self.correct_push_times(cluster, now, work);
         if matches!(**work, JobOp::Move { .. })
-            && let Some(agreed) = cluster.time_of_call(now)
+            && let Some(agreed) = self.time_of_call(cluster, now)
             && let JobOp::Move { time, .. } = Arc::make_mut(work)
         {
             *time = agreed;
@@ -39,7 +39,7 @@ impl Service {
         {
             return Ok(());
         }
-        let time = cluster.time_of_call(now).ok_or_else(|| Refusal::Unavailable {
+        let time = self.time_of_call(cluster, now).ok_or_else(|| Refusal::Unavailable {
             reason: Unavailable::ClocksDiffer,
             sent: false,
             detail: "delays, timeouts, times to live and schedules need a majority of replicas whose clocks agree within 5 s: \
@@ -50,7 +50,9 @@ impl Service {
         if let JobOp::SetSchedule { schedule, .. } = work {
             // The API has checked both.
             let table = Timetable::new(&schedule.cron, &schedule.zone);
-            schedule.next = table.map_or(NEVER, |table| table.first_after(time));
+            // In production, workers have declared their schedules long ago. A test runs its worker last.
+            let since = self.test_clock.map_or(time, |clock| clock.start);
+            schedule.next = table.map_or(NEVER, |table| table.first_after(since));
         }
         if let JobOp::Save(Save { wait_for: Some(wait), .. }) = work {
             wait.time = time;
@@ -68,7 +70,7 @@ impl Service {
     ) {
         let Command::Job(work) = &operation.command else { return };
         if work.released().is_some_and(Released::has_delay) {
-            let time = cluster.time_of_call(now);
+            let time = self.time_of_call(cluster, now);
             let surplus = operation.terms().timing.map_or(0, |it| it.surplus);
             operation.set_timing(time.map(|time| Timing { time, surplus }));
         }
@@ -80,7 +82,7 @@ impl Service {
         let can_age = !work.publications().is_empty()
             || work.batches().any(|(name, _)| queues.has_max_age(name))
             || work.items().any(|it| !it.is_plain() && it.numeric_options().max_age.is_some());
-        let Some(time) = can_age.then(|| cluster.time_of_call(now)).flatten() else { return };
+        let Some(time) = can_age.then(|| self.time_of_call(cluster, now)).flatten() else { return };
         let is_off = |item: &Content| item.push_time().abs_diff(time) > MOST_OFF;
         if work.items().any(is_off) {
             set_push_times(Arc::make_mut(work), time, is_off);

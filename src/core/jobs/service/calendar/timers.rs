@@ -86,7 +86,7 @@ impl Service {
         if let Some(expiry) = first_expiry(&self.state.queues, &operation)
             && !planted!(self, HandOutExpired)
         {
-            let time = cluster.calendar(now);
+            let time = self.calendar_time(cluster, now);
             if time.is_none_or(|time| expiry <= time) {
                 return self.calls.unsent.hold(call, operation, time);
             }

@@ -366,15 +366,15 @@ impl Service {
 
     /// Sends a receive that has left its queues' lines, for at most so many items.
     fn send_parked(&mut self, cluster: &impl Cluster, now: Instant, call: CallId, most: u32) {
+        let timed = self.parked.receives.get(&call).filter(|receive| receive.extras.time > 0);
+        let time = timed.and_then(|_| self.time_of_call(cluster, now));
         let Some(receive) = self.parked.receives.get_mut(&call) else { return };
         receive.empty = None;
         let (queues, lease, mut extras) =
             (receive.queues.clone(), receive.lease, receive.extras.clone());
         // Of a run, only the first item counts as available.
         let most = if extras.runs { receive.most } else { most.min(receive.most) };
-        if extras.time > 0 {
-            extras.time = cluster.time_of_call(now).unwrap_or(extras.time);
-        }
+        extras.time = time.unwrap_or(extras.time);
         let again = Operation::new(JobOp::Receive { queues, most, lease, extras }, None);
         let again = again.with_terms(receive.terms);
         self.send_or_hold(cluster, now, call, again);

@@ -57,7 +57,7 @@ impl Service {
         &self,
         cluster: &impl Cluster,
     ) -> Option<Instant> {
-        if !self.state.queues.needs_clock() || cluster.is_leaving() {
+        if !self.state.queues.needs_clock() || cluster.is_leaving() || self.test_clock.is_some() {
             return None;
         }
         let rank = cluster.rank()?;

@@ -1,0 +1,132 @@
+//! What a test server remembers beside the state: all jobs that it has ever stored, and all events.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::model::operation::work::{Content, Item};
+use crate::model::operation::{Name, QueueId};
+
+/// Beyond either limit the ledger takes nothing more, and can no longer be listed.
+const MOST_ENTRIES: usize = 100_000;
+const MOST_BYTES: usize = 256 << 20;
+
+/// How a job has left its queue.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Left {
+    Done,
+    Moved,
+    Removed,
+    /// It is an event, and never was in a queue.
+    Published,
+}
+
+/// A job or an event.
+#[derive(Clone, Debug)]
+pub(crate) struct Listed {
+    /// As it was stored, or else as it was when it left.
+    pub item: Item,
+    pub left: Option<Left>,
+    /// From its send to its due time, in milliseconds.
+    pub delay: u64,
+    /// As its sender gave it, in milliseconds.
+    pub ttl: Option<u64>,
+}
+
+/// Since when a job has waited, in milliseconds since 1970, and a number that rises with each turn.
+pub(in crate::core::jobs::queue) type Turn = (u64, u64);
+
+#[derive(Debug, Default)]
+pub(in crate::core::jobs::queue) struct Ledger {
+    entries: Vec<Listed>,
+    /// Of the jobs that have not left: where in `entries` each is, and its turn.
+    jobs: BTreeMap<(Name, u64), (usize, Turn)>,
+    /// Where in `entries` each event is, and the queues that have got it.
+    events: Vec<(usize, BTreeSet<QueueId>)>,
+    bytes: usize,
+    last_turn: u64,
+    /// The tasks that have had a failure handler in each queue.
+    pub(in crate::core::jobs::queue) handled: BTreeSet<(QueueId, Box<str>)>,
+    /// What the test's clock shows, in milliseconds since 1970.
+    pub(in crate::core::jobs::queue) time: u64,
+    /// How far that is ahead of the clock by which callers give due times, in milliseconds.
+    pub(in crate::core::jobs::queue) lead: i64,
+}
+
+impl Ledger {
+    /// All entries in their order. None if there have been too many.
+    pub(in crate::core::jobs::queue) fn entries(&self) -> Option<&[Listed]> {
+        (!self.is_full()).then_some(&self.entries)
+    }
+
+    fn is_full(&self) -> bool {
+        self.entries.len() > MOST_ENTRIES || self.bytes > MOST_BYTES
+    }
+
+    /// When a new job with this content is due by the test's clock, if it waits for a time.
+    pub(in crate::core::jobs::queue) fn due(&self, content: &Content) -> Option<u64> {
+        let options = content.numeric_options();
+        let given = options.due_time.map(|time| time.saturating_add_signed(self.lead));
+        given.or_else(|| options.due(content.push_time()))
+    }
+
+    fn add(&mut self, item: Item, left: Option<Left>) -> Option<usize> {
+        if self.is_full() {
+            return None;
+        }
+        let delay = self.due(&item.content).map_or(0, |due| due.saturating_sub(self.time));
+        let ttl = item.content.numeric_options().ttl;
+        self.bytes += item.content.full_len();
+        self.entries.push(Listed { item, left, delay, ttl });
+        Some(self.entries.len() - 1)
+    }
+
+    pub(super) fn stored(&mut self, item: Item) {
+        let (job, since) = ((item.queue.clone(), item.id), self.due(&item.content));
+        if let Some(place) = self.add(item, None) {
+            self.last_turn += 1;
+            self.jobs.insert(job, (place, (since.unwrap_or(0).max(self.time), self.last_turn)));
+        }
+    }
+
+    pub(super) fn leaves(&mut self, item: Item, left: Left) {
+        let place = self.jobs.remove(&(item.queue.clone(), item.id));
+        if let Some(entry) = place.and_then(|(place, _)| self.entries.get_mut(place)) {
+            (entry.item, entry.left) = (item.without_checkpoint(), Some(left));
+        }
+    }
+
+    pub(in crate::core::jobs::queue) fn turn_of(&self, queue: &Name, id: u64) -> Option<Turn> {
+        self.jobs.get(&(queue.clone(), id)).map(|(_, turn)| *turn)
+    }
+
+    /// A job is delivered. If it returns, it is behind those that wait now.
+    pub(in crate::core::jobs::queue) fn end_turn(&mut self, queue: &Name, id: u64) {
+        if let Some((_, turn)) = self.jobs.get_mut(&(queue.clone(), id)) {
+            self.last_turn += 1;
+            *turn = (self.time, self.last_turn);
+        }
+    }
+
+    pub(in crate::core::jobs::queue) fn published(
+        &mut self,
+        event: &Content,
+        subscribers: BTreeSet<QueueId>,
+    ) {
+        let item = Item::untried(Name::from(""), 0, event.clone());
+        if let Some(place) = self.add(item, Some(Left::Published)) {
+            self.events.push((place, subscribers));
+        }
+    }
+
+    /// The events that a queue has not got yet, of the topics that it `wants`. From now on it has got them.
+    pub(in crate::core::jobs::queue) fn take_missed(
+        &mut self,
+        queue: QueueId,
+        wants: impl Fn(&str) -> bool,
+    ) -> Vec<Content> {
+        let missed = self.events.iter_mut().filter_map(|(place, subscribers)| {
+            let event = &self.entries.get(*place)?.item.content;
+            (wants(&event.options().topic?) && subscribers.insert(queue)).then(|| event.clone())
+        });
+        missed.collect()
+    }
+}

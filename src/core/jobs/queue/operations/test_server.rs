@@ -1,0 +1,246 @@
+//! What differs in a test server. It is one replica that never reads its log again, so these changes need no operations.
+
+use std::collections::BTreeSet;
+
+use super::timers::first_until;
+use crate::core::jobs::queue::admission::arrivals::Leeway;
+use crate::core::jobs::queue::events::ledger::{Ledger, Left, Listed};
+use crate::core::jobs::queue::items::details::Details;
+use crate::core::jobs::queue::items::item_record::{BY_CALENDAR, ItemState, calendar_time, end_of};
+use crate::core::jobs::queue::items::{Lease, StoredQueue};
+use crate::core::jobs::queue::state::Queues;
+use crate::model::operation::QueueId;
+use crate::model::operation::work::limits::{MAX_AHEAD, MAX_ANSWER};
+use crate::model::operation::work::{Content, Item, ItemOptions, JobOp, Publication, State};
+
+/// What a listed job takes at most besides its body and headers, in bytes.
+const LISTED: usize = 2_000;
+
+/// A caller gives a due time by its own clock. The job then waits for as long as it would in a cluster.
+pub(super) fn follow_test_clock(
+    ledger: &Ledger,
+    kept: &mut Content,
+    stored: &mut Option<(Box<Details>, Option<u64>)>,
+) {
+    let options = kept.options();
+    let Some((details, due)) = stored.as_mut().filter(|_| options.due_time.is_some()) else {
+        return;
+    };
+    *due = ledger.due(kept);
+    // A record keeps no expiry of its own: that follows from the content.
+    if let Some(ttl) = options.ttl {
+        let ttl = Some(ttl.saturating_add_signed(ledger.lead).clamp(1, MAX_AHEAD));
+        let options = ItemOptions { ttl, ..options };
+        *kept = Content::with_options(kept.push_time(), &options, kept.headers(), kept.body());
+        details.expires = options.expiry(kept.push_time());
+    }
+}
+
+impl Queues {
+    /// Makes this the state of a test server, whose calendar shows `time` and is `lead` ahead of its callers. Both are milliseconds.
+    pub(crate) fn set_test_time(&mut self, time: u64, lead: i64) {
+        let ledger = self.recorder.ledger.get_or_insert_default();
+        (ledger.time, ledger.lead) = (time, lead);
+    }
+
+    /// The clock of ticks jumps to this second. No lease ends, as if its worker renewed it. Workers wait at the `polled` queues.
+    pub(crate) fn jump_to_tick(&mut self, clock: u64, polled: &[Box<str>]) {
+        if std::mem::replace(&mut self.clock, clock) == clock {
+            return;
+        }
+        let running = self.queues.values().flat_map(|queue| {
+            let leased = queue.work().into_iter().flat_map(|work| work.indexes.leased.iter());
+            leased.filter_map(|(_, id)| Some(queue.record(*id)?.lease))
+        });
+        for lease in Vec::from_iter(running) {
+            self.renew(&[lease], None);
+        }
+        self.used(polled);
+    }
+
+    /// Does all that is due, and all that a cluster would do within its next ticks.
+    pub(crate) fn catch_up(&mut self) {
+        self.end_all_due();
+        self.end_holds();
+        self.end_all_due();
+    }
+
+    /// A cluster adds a tick to each time, because it does not know how much of this second has passed. Here none has.
+    fn end_all_due(&mut self) {
+        let time = self.recorder.ledger.as_ref().map_or(0, |ledger| ledger.time);
+        let tick = end_of(self.clock, 0);
+        loop {
+            self.pass_on_waiting();
+            self.end_due_by(tick);
+            self.reach(time);
+            self.note_deleted_children();
+            self.tell_parents();
+            let is_due = [&self.due, &self.cleanings].map(|it| first_until(it, tick).is_some());
+            if is_due == [false; 2]
+                && self.next_timer().is_none_or(|next| next > time)
+                && !self.untold.has_deleted()
+            {
+                return;
+            }
+        }
+    }
+
+    /// A cancelled job has stopped at once. A job that waits for another one looks again now, and not with a later tick.
+    fn end_holds(&mut self) {
+        let until = end_of(self.clock, 0);
+        for id in Vec::from_iter(self.due.iter().map(|(_, id)| *id)) {
+            self.change(id, |queue, shared| {
+                while let Some((_, job)) = queue.work()?.indexes.dead.first_stopping() {
+                    queue.end_stop(job, shared);
+                }
+                queue.with_work(|work, ready| {
+                    let held = work.indexes.delayed.keys().take_while(|it| it.0 < BY_CALENDAR);
+                    for (_, job) in Vec::from_iter(held) {
+                        work.put(ready, job, ItemState::Delayed { until });
+                    }
+                })
+            });
+        }
+    }
+
+    pub(super) fn note_published(&mut self, publications: &[Publication]) {
+        let Some(ledger) = &mut self.recorder.ledger else { return };
+        for Publication { topic, items } in publications {
+            let subscribers: BTreeSet<_> =
+                self.subscriptions.subscribers(topic).into_keys().collect();
+            items.iter().for_each(|event| ledger.published(event, subscribers.clone()));
+        }
+    }
+
+    /// In production, workers have declared their subscriptions and failure handlers long ago. A test runs its worker last.
+    /// So what this call has declared also holds for earlier events and deaths.
+    pub(crate) fn backdate(&mut self, call: &JobOp) {
+        match call {
+            JobOp::Subscribe { queue, .. } => self.store_missed_events(queue),
+            JobOp::Set { queue, .. } => self.owe_missed_handlers(queue),
+            _ => None,
+        };
+    }
+
+    fn store_missed_events(&mut self, name: &str) -> Option<()> {
+        let id = self.find(name)?;
+        let wants = |topic: &str| self.subscriptions.subscribers(topic).contains_key(&id);
+        for event in self.recorder.ledger.as_mut()?.take_missed(id, wants) {
+            // A full queue goes without it: the publisher has had its response.
+            drop(self.store(&[], std::iter::once((name, &[event][..])), Leeway::None));
+        }
+        Some(())
+    }
+
+    fn owe_missed_handlers(&mut self, name: &str) -> Option<()> {
+        let id = self.find(name)?;
+        let (queue, ledger) = (self.queues.get(&id)?, self.recorder.ledger.as_mut()?);
+        let is_new = |task: &&str| ledger.handled.insert((id, (*task).into()));
+        let new = Vec::from_iter(queue.texts()?.on_failure.iter().map(|it| &**it).filter(is_new));
+        let mut dead = queue.first_in(State::Dead, self.level);
+        dead.retain(|job| {
+            let task = queue.work().and_then(|work| work.handled_task(queue.ready(), *job));
+            task.is_some_and(|task| new.contains(&task))
+        });
+        self.change(id, |queue, _| {
+            queue.with_work(|work, ready| {
+                for job in dead {
+                    work.change(ready, job, |record| {
+                        record.flow_mut().owes_handler = true;
+                        if let ItemState::Dead { waits, .. } = &mut record.state {
+                            *waits = true;
+                        }
+                    });
+                }
+            })
+        })?
+    }
+
+    /// The queues with these names, at which a worker asks now.
+    fn used(&mut self, names: &[Box<str>]) -> Vec<QueueId> {
+        let ids = Vec::from_iter(names.iter().filter_map(|name| self.find(name)));
+        ids.iter().for_each(|id| self.note_use(*id));
+        ids
+    }
+
+    /// When a job of these queues is due next, in milliseconds since 1970, and the next tick at which a rate allows one.
+    pub(crate) fn next_chances(&self, names: &[Box<str>]) -> (Option<u64>, Option<u64>) {
+        let queues = names.iter().filter_map(|name| Some(self.named_queue(name).ok()?.1));
+        let served = queues.filter(|queue| !queue.settings().paused);
+        (served.clone().filter_map(next_due).min(), served.filter_map(next_slot).min())
+    }
+
+    /// Leases the next job of these queues: by priority, and then by the time since which it has waited.
+    pub(crate) fn take_next(&mut self, names: &[Box<str>]) -> Option<Item> {
+        let ids = self.used(names);
+        let firsts = ids.into_iter().filter_map(|id| {
+            let queue = self.queues.get(&id).filter(|queue| queue.allowance() > 0)?;
+            let (job, _) = queue.first()?;
+            let turn = self.recorder.ledger.as_ref()?.turn_of(&queue.name, job);
+            Some((queue.record(job).map_or(0, |record| record.rank()), turn, id, job))
+        });
+        let (.., id, job) = firsts.min()?;
+        self.take(id, job)
+    }
+
+    /// Leases this job, if it waits only for a time or for its turn.
+    pub(crate) fn take_early(&mut self, name: &str, job: u64) -> Option<Item> {
+        let (id, _) = self.named_queue(name).ok().filter(|(_, it)| !it.settings().paused)?;
+        let state = self.change(id, |queue, _| {
+            queue.end_delay(job);
+            queue.state_of(job)
+        })??;
+        (state.0 == State::Ready).then(|| self.take(id, job))?
+    }
+
+    fn take(&mut self, id: QueueId, job: u64) -> Option<Item> {
+        // Until the first call of `Queues`, ids can still change.
+        let number = self.has_worked.then_some(self.last_lease + 1)?;
+        let (lease, now) = (Lease { number, seconds: None, worker: None, time: 0 }, self.now());
+        let mut taken = None;
+        self.serve(id, |queue, shared| {
+            let item = queue.hand_out(job, &lease, now, shared.leases)?;
+            shared.leases.insert(number, (id, job));
+            shared.recorder.ledger.as_mut()?.end_turn(&queue.name, job);
+            let max_attempts = queue.work().map(|work| work.most_attempts(queue.ready(), job));
+            taken.replace(Item { max_attempts, ..item })
+        });
+        self.last_lease = number;
+        taken
+    }
+
+    /// A page of the ledger from this place on, and whether more follows. None if there have been too many jobs.
+    pub(crate) fn list_ledger(&self, from: usize) -> Option<(Vec<Listed>, bool)> {
+        let rest = self.recorder.ledger.as_ref()?.entries()?.get(from..).unwrap_or_default();
+        let (mut page, mut bytes) = (Vec::new(), 0);
+        for entry in rest {
+            bytes += entry.item.content.full_len() + LISTED;
+            if bytes > MAX_ANSWER && !page.is_empty() {
+                return Some((page, true));
+            }
+            let queue = self.named(&entry.item.queue).filter(|_| entry.left.is_none());
+            page.push(match queue.and_then(|queue| queue.item(entry.item.id, self.clock)) {
+                Some(item) => Listed { item: item.without_checkpoint(), ..*entry },
+                // Nothing is noted of the jobs of a deleted queue.
+                None => Listed { left: entry.left.or(Some(Left::Removed)), ..entry.clone() },
+            });
+        }
+        Some((page, false))
+    }
+}
+
+/// The next end of a delay, a sleep or a timeout. An expiry does not count: no worker waits for that.
+fn next_due(queue: &StoredQueue) -> Option<u64> {
+    let work = queue.work()?;
+    let due_time = work.indexes.of_options.as_ref().and_then(|it| it.due_times.first_prefix());
+    let retry = work.indexes.delayed.keys().find_map(|(until, _)| calendar_time(until));
+    let timeout = work.flows.as_ref().and_then(|flows| flows.timeouts.first_prefix());
+    [due_time, retry, timeout.filter(|time| *time < u64::MAX)].into_iter().flatten().min()
+}
+
+/// The next tick that frees a slot of a rate, if a ready job can be waiting for one.
+fn next_slot(queue: &StoredQueue) -> Option<u64> {
+    let [ready, ..] = queue.counts();
+    let work = queue.work().filter(|_| ready > 0)?;
+    work.slots.next_end().into_iter().chain(work.next_group_end().map(|(tick, _)| tick)).min()
+}

@@ -1,0 +1,148 @@
+//! The clock of a test server. It stands still until the test moves it, and no tick, `Due` or `Fire` is ever sent.
+
+use crate::core::jobs::cron::Timetable;
+use crate::core::jobs::queue::Queues;
+use crate::core::jobs::service::{Cluster, Service};
+use crate::model::operation::work::Occurrence;
+use crate::model::operation::{Command, InternalOp, Name, Operation};
+use crate::model::types::Instant;
+
+/// For how many of its times a schedule fires at once. A test that skips a month must not drown in a job for each minute.
+const MOST_FIRINGS: usize = 100;
+/// The length of a tick, in milliseconds.
+const TICK: u64 = 1_000;
+
+/// All times are milliseconds since 1970.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct TestClock {
+    /// What it showed at first.
+    pub(super) start: u64,
+    now: u64,
+    /// What the machine's clock shows.
+    real: u64,
+}
+
+impl TestClock {
+    pub(super) fn at(start: u64) -> Self {
+        Self { start, now: start, real: start }
+    }
+}
+
+impl Service {
+    /// See [`Cluster::calendar`].
+    pub(super) fn calendar_time(&self, cluster: &impl Cluster, now: Instant) -> Option<u64> {
+        self.test_clock.map(|clock| clock.now).or_else(|| cluster.calendar(now))
+    }
+
+    /// See [`Cluster::time_of_call`].
+    pub(super) fn time_of_call(&self, cluster: &impl Cluster, now: Instant) -> Option<u64> {
+        self.test_clock.map(|clock| clock.now).or_else(|| cluster.time_of_call(now))
+    }
+
+    pub(super) fn begin_test_turn(&mut self, cluster: &impl Cluster, now: Instant) {
+        let Some(clock) = &mut self.test_clock else { return };
+        clock.real = cluster.time_of_call(now).unwrap_or(clock.real);
+        let clock = *clock;
+        self.tell_time(clock.now, clock.real);
+        // The clock may have moved since the last turn.
+        self.wake_parked(cluster, now);
+    }
+
+    /// Does at once what a cluster would do soon after this operation.
+    pub(super) fn settle_test(&mut self, operation: &Operation) {
+        let Some(clock) = self.test_clock else { return };
+        if let Command::Job(call) = &operation.command {
+            self.state.queues.backdate(call);
+        }
+        self.skip_firings(clock.now, MOST_FIRINGS);
+        self.settle_at(clock);
+    }
+
+    /// Moves the clock of a test server by so many milliseconds, but only until one of the `served` queues can deliver a job.
+    /// Without a length, it moves only if that time comes. Returns how far it has moved, and whether a job is ready.
+    pub(crate) fn advance(&mut self, by: Option<u64>, served: &[Box<str>]) -> (u64, bool) {
+        let Some(mut clock) = self.test_clock else { return (0, false) };
+        let (from, end) = (clock.now, by.map(|by| clock.now + by));
+        if let Some(end) = end.filter(|_| served.is_empty()) {
+            self.skip_firings(end, MOST_FIRINGS);
+        }
+        let is_ready =
+            |queues: &Queues| served.iter().any(|it| queues.available(&Name::from(&**it)) > 0);
+        while !is_ready(&self.state.queues) {
+            let (due, tick) = self.state.queues.next_chances(served);
+            let slot = tick.map(|tick| clock.start + tick.saturating_sub(1) * TICK);
+            let Some(goal) = [end, due, slot].into_iter().flatten().min() else { break };
+            if goal <= clock.now {
+                break;
+            }
+            if end.is_none() {
+                self.skip_firings(goal, 0);
+            }
+            // Each step is one time of the calendar, so that all happens in its order.
+            let queues = &mut self.state.queues;
+            let next = [queues.next_timer(), queues.firings().next().map(|(due, ..)| due)];
+            clock.now = next.into_iter().flatten().fold(goal, u64::min).max(clock.now + 1);
+            queues.jump_to_tick((clock.now - clock.start) / TICK, served);
+            self.settle_at(clock);
+        }
+        self.test_clock = Some(clock);
+        (clock.now - from, is_ready(&self.state.queues))
+    }
+
+    /// The queues of a test server, to change them outside the order.
+    pub(crate) fn queues_of_test(&mut self) -> Option<&mut Queues> {
+        self.test_clock.map(|_| &mut self.state.queues)
+    }
+
+    /// Due times are given by a clock that shows `theirs`.
+    fn tell_time(&mut self, time: u64, theirs: u64) {
+        self.state.queues.set_test_time(time, time.checked_signed_diff(theirs).unwrap_or(0));
+    }
+
+    fn settle_at(&mut self, TestClock { now, real, .. }: TestClock) {
+        // A firing's due time is by the test's own clock.
+        self.tell_time(now, now);
+        self.state.queues.catch_up();
+        while let Some(firing) = self.next_firing(now) {
+            self.state.deliver(self.me, &Operation::new(firing, None));
+            self.state.queues.catch_up();
+        }
+        self.tell_time(now, real);
+    }
+
+    /// A cluster fires only the latest time that has passed. Here each one fires.
+    fn next_firing(&self, now: u64) -> Option<InternalOp> {
+        let (due, version, schedule) =
+            self.state.queues.firings().next().filter(|it| it.0 <= now)?;
+        let table = Timetable::new(&schedule.cron, &schedule.zone).ok()?;
+        let (at, next) = table.firing(schedule.next, due);
+        Some(InternalOp::Fire { version, now, at, next })
+    }
+
+    /// Each schedule passes over its times up to `until`, except for the last `kept`.
+    fn skip_firings(&mut self, until: u64, kept: usize) {
+        let due = self.state.queues.firings().take_while(|(due, ..)| *due <= until);
+        let skips = due.filter_map(|(_, version, schedule)| {
+            let table = Timetable::new(&schedule.cron, &schedule.zone).ok()?;
+            let next = first_of_last(&table, schedule.next, until, kept)?;
+            Some(InternalOp::Fire { version, now: until, at: 0, next })
+        });
+        for skip in Vec::from_iter(skips) {
+            self.state.deliver(self.me, &Operation::new(skip, None));
+        }
+    }
+}
+
+/// The first of the last `count` times up to `until`, or the first later one if that is 0. None if no time lies before it.
+fn first_of_last(
+    table: &Timetable,
+    due: Occurrence,
+    mut until: u64,
+    count: usize,
+) -> Option<Occurrence> {
+    for _ in 0..count {
+        let (at, _) = table.firing(due, until);
+        until = at.checked_sub(1).filter(|before| *before >= due.time)?;
+    }
+    Some(table.firing(due, until).1)
+}
