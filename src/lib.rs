@@ -32,8 +32,8 @@ pub use client::{
     ItemState, Job, JobFailure, JobId, JobSource, Joined, KeyInfo, Leases, Moved, Named, NewJob,
     NewSchedule, NewSignal, NewSubscription, Outcome, Overrides, Page, Policy, Progress, Published,
     QueueInfo, QueueUpdate, Rate, ReceiveOptions, Received, Release, Results, ResultsOf, Save,
-    Saved, Schedule, Selection, Signal, SignalValue, SignalWait, Signalled, Spawn, Subscription,
-    Target, TimedOut, Trouble, WaitState, Worker,
+    Saved, Schedule, Selection, Sent, Signal, SignalValue, SignalWait, Signalled, Spawn,
+    Subscription, Target, TestServer, TimedOut, Trouble, WaitState, Worker,
 };
 pub use model::operation::{QueueId, RequestName};
 

@@ -37,6 +37,7 @@ mod retry;
 mod statuses;
 #[cfg(test)]
 pub(crate) mod test_replica;
+mod test_server;
 mod worker;
 
 use std::fmt;
@@ -76,6 +77,7 @@ pub use queues::{
     Signal, SignalWait, Signalled, Subscription, Target, WaitState,
 };
 pub(crate) use queues::{grouped, is_removed_first, publish_request, push_request};
+pub use test_server::{Sent, TestServer};
 pub(crate) use worker::{BATCH, LABEL};
 pub use worker::{
     Batch, Flow, InvalidBatch, Joined, SignalValue, Spawn, TimedOut, Trouble, Worker,

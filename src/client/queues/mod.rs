@@ -276,7 +276,7 @@ fn ack(leases: &[u64]) -> AckRequest {
 }
 
 /// Too long a duration stays too long, and is refused.
-fn duration(duration: Duration) -> prost_types::Duration {
+pub(super) fn duration(duration: Duration) -> prost_types::Duration {
     let longest = prost_types::Duration { seconds: i64::MAX, nanos: 0 };
     duration.try_into().unwrap_or(longest)
 }

@@ -17,7 +17,6 @@ use crate::core::jobs::queue::{Activity, Change, QueueStats, Queues};
 use crate::core::jobs::service::Service;
 use crate::core::messages::wire::ClusterKey;
 use crate::core::replica::{BodyStatus, Image, Readiness, Refusal, Report, Unavailable};
-use crate::model::operation::work::Item;
 use crate::model::operation::{Executed, Name, Operation};
 use crate::model::types::Stub;
 use crate::net::tasks::erased;
@@ -249,39 +248,6 @@ impl Handle {
         self.ask_in_turn(query).await.ok_or_else(|| shutting_down(false))
     }
 
-    /// Moves the clock of a test server: see [`Service::advance`].
-    ///
-    /// # Errors
-    /// If the replica is stopping.
-    pub(crate) async fn advance(
-        &self,
-        by: Option<u64>,
-        served: Vec<Box<str>>,
-    ) -> Result<(u64, bool), Refusal> {
-        self.in_test(move |service| service.advance(by, &served)).await
-    }
-
-    /// Lets `take` lease a job of a test server.
-    ///
-    /// # Errors
-    /// If the replica is stopping.
-    pub(crate) async fn take(
-        &self,
-        take: impl FnOnce(&mut Queues) -> Option<Item> + Send + 'static,
-    ) -> Result<Option<Item>, Refusal> {
-        self.in_test(|service| take(service.queues_of_test()?)).await
-    }
-
-    async fn in_test<T: Send + 'static>(
-        &self,
-        change: impl FnOnce(&mut Service) -> T + Send + 'static,
-    ) -> Result<T, Refusal> {
-        let query = |answer: oneshot::Sender<T>| {
-            Query::Test(Box::new(move |service| drop(answer.send(change(service)))))
-        };
-        self.ask_in_turn(query).await.ok_or_else(|| shutting_down(false))
-    }
-
     /// What happened in the queues since this was last called.
     ///
     /// # Errors
@@ -397,7 +363,7 @@ impl Handle {
 }
 
 /// `sent`: whether the operation may have been multicast.
-fn shutting_down(sent: bool) -> Refusal {
+pub(super) fn shutting_down(sent: bool) -> Refusal {
     Refusal::Unavailable {
         reason: Unavailable::ShuttingDown,
         sent,

@@ -33,6 +33,7 @@ mod shared;
 mod snapshots;
 mod socket;
 mod stagger;
+mod test_server;
 mod timer;
 
 use std::io;
@@ -59,6 +60,7 @@ use service_log::ServiceLog;
 use shared::Shared;
 pub(crate) use socket::KERNEL_BUFFER;
 use socket::RingSocket;
+pub(crate) use test_server::Advanced;
 use timer::Timer;
 
 // What the metrics show.

@@ -4,7 +4,7 @@ use crate::core::jobs::cron::Timetable;
 use crate::core::jobs::queue::Queues;
 use crate::core::jobs::service::{Cluster, Service};
 use crate::model::operation::work::Occurrence;
-use crate::model::operation::{Command, InternalOp, Name, Operation};
+use crate::model::operation::{Command, InternalOp, Operation};
 use crate::model::types::Instant;
 
 /// For how many of its times a schedule fires at once. A test that skips a month must not drown in a job for each minute.
@@ -59,16 +59,14 @@ impl Service {
     }
 
     /// Moves the clock of a test server by so many milliseconds, but only until one of the `served` queues can deliver a job.
-    /// Without a length, it moves only if that time comes. Returns how far it has moved, and whether a job is ready.
-    pub(crate) fn advance(&mut self, by: Option<u64>, served: &[Box<str>]) -> (u64, bool) {
-        let Some(mut clock) = self.test_clock else { return (0, false) };
+    /// Without a length, it moves only if that time comes. Returns how far it has moved.
+    pub(crate) fn advance(&mut self, by: Option<u64>, served: &[Box<str>]) -> u64 {
+        let Some(mut clock) = self.test_clock else { return 0 };
         let (from, end) = (clock.now, by.map(|by| clock.now + by));
         if let Some(end) = end.filter(|_| served.is_empty()) {
             self.skip_firings(end, MOST_FIRINGS);
         }
-        let is_ready =
-            |queues: &Queues| served.iter().any(|it| queues.available(&Name::from(&**it)) > 0);
-        while !is_ready(&self.state.queues) {
+        while !self.state.queues.can_deliver(served) {
             let (due, tick) = self.state.queues.next_chances(served);
             let slot = tick.map(|tick| clock.start + tick.saturating_sub(1) * TICK);
             let Some(goal) = [end, due, slot].into_iter().flatten().min() else { break };
@@ -86,7 +84,7 @@ impl Service {
             self.settle_at(clock);
         }
         self.test_clock = Some(clock);
-        (clock.now - from, is_ready(&self.state.queues))
+        clock.now - from
     }
 
     /// The queues of a test server, to change them outside the order.

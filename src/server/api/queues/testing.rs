@@ -17,7 +17,7 @@ use crate::net::proto::{
 };
 use crate::server::api::deadline::timeout_of;
 use crate::server::api::errors::Failure;
-use crate::server::runtime::Handle;
+use crate::server::runtime::{Advanced, Handle};
 
 /// How far the clock can move in all, in milliseconds.
 const MOST_ADVANCED: u64 = 10 * MAX_AHEAD;
@@ -56,13 +56,13 @@ impl Testing for TestingService {
         // Once the replica has moved, the API must follow, also if the caller is gone by then.
         let replica = self.0.clone();
         let advance = tokio::spawn(async move {
-            replica.advance(by, served).await.inspect(|(passed, _)| {
-                times::ADVANCED.fetch_add(*passed, Relaxed);
+            replica.advance(by, served).await.inspect(|moved| {
+                times::ADVANCED.fetch_add(moved.passed, Relaxed);
             })
         });
         let moved = advance.await.map_err(|error| Status::internal(error.to_string()))?;
-        let (passed, ready) = moved.map_err(Failure::Refused)?;
-        Ok(Response::new(AdvanceResponse { passed: Some(length(passed)), ready }))
+        let Advanced { passed, ready, running } = moved.map_err(Failure::Refused)?;
+        Ok(Response::new(AdvanceResponse { passed: Some(length(passed)), ready, running }))
     }
 
     async fn take(&self, request: Request<TakeRequest>) -> Result<Response<TakeResponse>, Status> {

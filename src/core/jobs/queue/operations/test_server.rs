@@ -11,7 +11,7 @@ use crate::core::jobs::queue::items::{Lease, StoredQueue};
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::QueueId;
 use crate::model::operation::work::limits::{MAX_AHEAD, MAX_ANSWER};
-use crate::model::operation::work::{Content, Item, ItemOptions, JobOp, Publication, State};
+use crate::model::operation::work::{Content, Item, ItemOptions, JobOp, Mailbox, Publication, State};
 
 /// What a listed job takes at most besides its body and headers, in bytes.
 const LISTED: usize = 2_000;
@@ -163,11 +163,24 @@ impl Queues {
         ids
     }
 
+    fn all_named(&self, names: &[Box<str>]) -> impl Iterator<Item = &StoredQueue> {
+        names.iter().filter_map(|name| Some(self.named_queue(name).ok()?.1))
+    }
+
+    /// Whether one of these queues can deliver a job now.
+    pub(crate) fn can_deliver(&self, names: &[Box<str>]) -> bool {
+        self.all_named(names).any(|queue| queue.available() > 0)
+    }
+
+    /// Whether one of these queues has a leased job.
+    pub(crate) fn has_leased(&self, names: &[Box<str>]) -> bool {
+        self.all_named(names).any(|queue| queue.leased() > 0)
+    }
+
     /// When a job of these queues is due next, in milliseconds since 1970, and the next tick at which a rate allows one.
     pub(crate) fn next_chances(&self, names: &[Box<str>]) -> (Option<u64>, Option<u64>) {
-        let queues = names.iter().filter_map(|name| Some(self.named_queue(name).ok()?.1));
-        let served = queues.filter(|queue| !queue.settings().paused);
-        (served.clone().filter_map(next_due).min(), served.filter_map(next_slot).min())
+        let served = || self.all_named(names).filter(|queue| !queue.settings().paused);
+        (served().filter_map(next_due).min(), served().filter_map(next_slot).min())
     }
 
     /// Leases the next job of these queues: by priority, and then by the time since which it has waited.
@@ -183,14 +196,21 @@ impl Queues {
         self.take(id, job)
     }
 
-    /// Leases this job, if it waits only for a time or for its turn.
+    /// Leases this job, unless it waits for other jobs. A sleep or a wait for a signal goes on afterwards.
     pub(crate) fn take_early(&mut self, name: &str, job: u64) -> Option<Item> {
-        let (id, _) = self.named_queue(name).ok().filter(|(_, it)| !it.settings().paused)?;
-        let state = self.change(id, |queue, _| {
-            queue.end_delay(job);
-            queue.state_of(job)
-        })??;
-        (state.0 == State::Ready).then(|| self.take(id, job))?
+        let (id, queue) = self.named_queue(name).ok().filter(|(_, it)| !it.settings().paused)?;
+        let has_wait = queue.record(job).is_some_and(|record| {
+            record.state == ItemState::Waiting
+                && record.mailbox().and_then(Mailbox::open_wait).is_some()
+        });
+        let can_run = self.change(id, |queue, _| match has_wait {
+            // A job that waits has no place in its line, and a leased one needs that.
+            true => queue
+                .with_work(|work, ready| work.change(ready, job, |it| it.place = (job, 0)))
+                .is_some(),
+            false => queue.end_delay(job) || matches!(queue.state_of(job), Some((State::Ready, _))),
+        })?;
+        can_run.then(|| self.take(id, job))?
     }
 
     fn take(&mut self, id: QueueId, job: u64) -> Option<Item> {
