@@ -10,7 +10,6 @@ import pytest
 from cronsim import CronSim, CronSimError
 
 import ftqueue
-from ftqueue._fake import calendar
 from ftqueue._tasks.cron import check_cron
 
 pytestmark = pytest.mark.ftqueue(replicas=1)
@@ -57,11 +56,8 @@ def test_the_next_time_of_any_expression(client):
             found = []
         check(cron, began, found)
         if found:
-            # The fake's times, and `--declare --check`, which must not take the stored spelling for drift.
-            table, expected = check_cron(cron), times(cron, began, 3)
-            ours = calendar.times(table, began.timestamp(), expected[-1].timestamp())
-            assert sorted(ours) == [each.timestamp() for each in expected], cron
-            assert check_cron(stored.cron) == table, cron
+            # `--declare --check` must not take the stored spelling for drift.
+            assert check_cron(stored.cron) == check_cron(cron), cron
 
 
 def test_the_three_times_that_the_command_prints(cluster):

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import re
+import shutil
 import sqlite3
 import threading
 import time
@@ -10,9 +11,11 @@ from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 
 import pytest
-from support import ROOT, TIMEOUT, counts, python
+from support import ROOT, TIMEOUT, counts, python, until
 
 import ftqueue
+from ftqueue._plain import pb
+from ftqueue._plain.steps import run
 from ftqueue.testing import FakeCluster
 
 
@@ -257,7 +260,61 @@ def test_a_job_waits_for_room_for_its_follow_up(fake, app):
     assert [(job.state, job.attempts) for job in fake.sent()] == [("done", 1)] * 6
 
 
-def test_what_it_cannot_do_raises(fake, app):
+def test_a_run_for_a_duration_passes_each_wait_and_each_firing_on_the_way(fake, app):
+    day, ran = timedelta(days=1), []
+
+    @app.task
+    def dunning(job):
+        for days in (3, 4, 5):
+            job.sleep(days * day)
+            job.step(f"after {days}", ran.append, days)
+
+    app.task(lambda job: ran.append("."), name="daily", cron="@daily")
+    dunning.send()
+    fake.run(app, duration=12 * day - timedelta(seconds=1))
+    assert [it for it in ran if it != "."] == [3, 4]
+    fake.run(app, duration=1)
+    assert "".join(map(str, ran)) == "...3....4.....5"
+
+
+def test_a_due_time_counts_from_the_clock_of_the_test_also_after_an_advance(fake, app):
+    task = app.task(lambda job: None, name="task")
+    fake.advance(timedelta(days=30))
+    task.using(due_time=datetime.now(UTC)).send()
+    task.using(due_time=datetime.now(UTC) + timedelta(hours=1), ttl=60).send()
+    for pause, states in (3500, ["done", "delayed"]), (100, ["done", "done"]):
+        fake.advance(pause)
+        fake.run(app)
+        assert [job.state for job in fake.sent(task)] == states
+
+
+def test_the_jobs_can_be_listed_after_the_block_and_the_server_is_gone():
+    with FakeCluster() as fake:
+        app = ftqueue.App()
+        task, [endpoint] = app.task(lambda job, n: None, name="task"), app.client._endpoints
+        task.send("x" * 500_000)
+        task.send_many([{"n": n} for n in range(1000)])
+    assert [job.arguments["n"] for job in fake.sent(task)] == ["x" * 500_000, *range(1000)]
+    with ftqueue.Client(endpoint, timeout=1) as client:
+        until(lambda: not ftqueue.testing._serves(client))
+
+
+@pytest.mark.parametrize(("program", "error"), [("", "install the wheel ftqueue-bin"), ("false", "0.7.0 or later")])
+def test_a_missing_or_old_program_is_named(program, error, monkeypatch):
+    monkeypatch.setenv("FTQUEUE_BINARY", program and shutil.which(program))
+    monkeypatch.setattr(shutil, "which", lambda *_, **__: None)
+    with pytest.raises((FileNotFoundError, RuntimeError), match=error), FakeCluster():
+        pass
+
+
+@pytest.mark.ftqueue(replicas=1)
+def test_no_replica_of_a_cluster_has_the_calls_of_a_test_server(client):
+    for call in ("Advance", "Take", "ListJobs"):
+        with pytest.raises(ftqueue.Unsupported):
+            run(client._session.call(call, getattr(pb, f"{call}Request")()))
+
+
+def test_what_would_hang_raises(fake, app):
     @app.task(keep_result=60)
     def poll(job):
         raise ftqueue.Snooze(60)
@@ -266,9 +323,6 @@ def test_what_it_cannot_do_raises(fake, app):
         poll.result(poll.send())
     with pytest.raises(RuntimeError, match="after 30 attempts.*poll"):
         fake.run(app, skip_delays=True, limit=30)
-    for call in (app.run, lambda: app.client.with_timeout(1).delete_queue("default")):
-        with pytest.raises(NotImplementedError, match="ftqueue_cluster"):
-            call()
     with pytest.raises(RuntimeError, match="inside `with`"):
         FakeCluster().run(app)
 

@@ -385,21 +385,21 @@ def test_a_long_input_resumes_and_a_shift_in_it_is_noticed(ftqueue_fake, app, ec
         def start_at(start):
             for n in range(start, 2005):
                 read.append(n)
-                yield {"n": n + (shift if n > 1500 and job.item.saved.children.total == 2000 else 0)}
+                is_shifted = n > 1500 and job.item.saved and job.item.saved.children.total == 2000
+                yield {"n": n + (shift if is_shifted else 0)}
 
         inputs = start_at if kind == "function" else start_at(0) if kind == "iterator" else list(start_at(0))
         job.spawn("parts", echo, inputs, window=1000, results=False)
 
     parent.send()
-    store = ftqueue_fake._store
-    store.entries[0].item.saved.SetInParent()
     for _ in range(3):
         read.clear()
         job = ftqueue_fake.run_one(app, parent, raise_errors=False)
-        for child in store.entries[1:]:
-            store.ack(child)
+        batches = list(iter(lambda: app.client.receive("default", max_items=100, wait=0), []))
+        for children in batches:
+            app.client.ack(children)
     assert ("its element 1999 has changed" in job.last_error) == bool(shift)
-    assert [json.loads(each.item.body) for each in store.entries[1:]] == numbers(*range(2000 if shift else 2005))
+    assert [json.loads(each.body) for each in ftqueue_fake.sent(echo)] == numbers(*range(2000 if shift else 2005))
     assert (1500 in read) == (kind != "function")
 
 

@@ -4,7 +4,7 @@ import json
 import operator
 import time
 import uuid
-from dataclasses import dataclass, field, make_dataclass
+from dataclasses import dataclass, field, make_dataclass, replace
 from datetime import UTC, datetime
 from decimal import Decimal
 from pathlib import Path
@@ -28,9 +28,22 @@ def deploy(monkeypatch):
 
 
 def edit_checkpoint(fake, change):
-    saved = fake._store.entries[0].item.saved
-    change(whole := json.loads(saved.checkpoint))
-    saved.checkpoint = json.dumps(whole).encode()
+    """Changes the next checkpoint that is delivered, before its job runs. `change` edits its JSON, or is the new bytes."""
+    take = fake._take
+
+    async def edited(**which):
+        item = await take(**which)
+        if not (item and item.saved and item.saved.checkpoint):
+            return item
+        del fake._take
+        if callable(checkpoint := change):
+            change(whole := json.loads(item.saved.checkpoint))
+            checkpoint = json.dumps(whole).encode()
+        saved = replace(item.saved, version=item.saved.version + 1, checkpoint=checkpoint)
+        fake._client.save(item, saved.version, checkpoint=checkpoint)
+        return replace(item, saved=saved)
+
+    fake._take = edited
 
 
 class Order(pydantic.BaseModel):
@@ -270,7 +283,7 @@ def test_a_flow_that_wakes_after_days_still_waits_at_no_cost(ftqueue_fake, obsta
 
     id = envelope.send()
     ftqueue_fake.run_one(app, envelope)
-    ftqueue_fake._store.entries[1].item.push_time.seconds -= 2 * 86_400
+    ftqueue_fake.advance(2 * 86_400)
     envelope.signal(id, "signed")
     for _ in range(2):
         ftqueue_fake.run(other if obstacle == "other code" else app, queues=["default"], raise_errors=False)
@@ -299,10 +312,9 @@ def test_a_checkpoint_of_another_format_is_final_after_a_day(ftqueue_fake):
     app, order = release("a")
     order.send()
     ftqueue_fake.run(app)
-    item = ftqueue_fake._store.entries[0].item
-    item.saved.checkpoint = b"offset=17"
+    edit_checkpoint(ftqueue_fake, b"offset=17")
     assert ftqueue_fake.run_one(app, order).state == "delayed"
-    item.push_time.seconds -= 86_400
+    ftqueue_fake.advance(86_400)
     assert ftqueue_fake.run_one(app, order, raise_errors=False).state == "dead"
 
 

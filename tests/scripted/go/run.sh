@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks clients/go: format, linters, its tests with the race detector, its README, and flows and fakes across languages.
+# Checks clients/go: format, linters, its tests with the race detector, its README, and flows across languages.
 #
 #   tests/scripted/go/run.sh BINARY [ARGUMENT OF PYTEST…]
 #

@@ -1,6 +1,7 @@
 """The plain client, for threads and for asyncio."""
 
 import copy
+import dataclasses
 import functools
 from collections.abc import Callable, Coroutine
 from typing import Any, Concatenate, ParamSpec, Self, TypeVar, Unpack
@@ -45,7 +46,7 @@ class BaseClient:
         if not convert.seconds(timeout) > 0:
             raise ValueError("timeout must be positive")
         view = copy.copy(self)
-        view._session = Session(self._session.shared, convert.seconds(timeout), is_strict=True)
+        view._session = dataclasses.replace(self._session, timeout=convert.seconds(timeout), is_strict=True)
         return view
 
     def close(self) -> None:

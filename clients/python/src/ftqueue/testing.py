@@ -4,17 +4,16 @@ import asyncio
 import contextlib
 import os
 import secrets
-import shutil
 import signal
 import socket
 import subprocess
-import sysconfig
 import tempfile
 import time
 from pathlib import Path
 from typing import Self, Unpack
 
 from ._fake.cluster import FakeCluster, RunOptions
+from ._fake.program import find
 from ._fake.sent import Sent
 from ._plain.settings import ClientOptions
 from ._tasks.app import App, redirect_apps
@@ -47,11 +46,7 @@ class Cluster:
     """
 
     def __init__(self, replicas: int = 3, *, program: str | os.PathLike[str] | None = None, secure: bool = False):
-        path = os.pathsep.join([sysconfig.get_path("scripts"), *os.get_exec_path()])
-        found = program or os.environ.get("FTQUEUE_BINARY") or shutil.which("ftqueue", path=path)
-        if not found:
-            raise FileNotFoundError("no program ftqueue: install the wheel ftqueue-bin, or set FTQUEUE_BINARY")
-        self.program = os.fspath(found)
+        self.program = os.fspath(program or find())
         self._size = replicas
         self._secure = secure
         # As a variable, so that a flag can replace it.

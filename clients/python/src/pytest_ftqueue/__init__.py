@@ -35,7 +35,7 @@ def ftqueue_cluster(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPa
 
 @pytest.fixture
 def ftqueue_fake() -> Iterator["FakeCluster"]:
-    """Queues in memory, without a server. During the test, every `ftqueue.App` sends to them."""
+    """One replica with a clock that the test moves. During the test, every `ftqueue.App` sends to it."""
     from ftqueue.testing import FakeCluster
 
     with FakeCluster() as fake:

@@ -1,1 +1,1 @@
-"""`ftqueue.testing.FakeCluster`: queues in memory, behind the real client and the real code of an attempt."""
+"""`FakeCluster`: runs an app's jobs on the test's thread, against `ftqueue test-server`."""

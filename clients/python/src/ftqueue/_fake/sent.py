@@ -3,17 +3,24 @@
 import dataclasses
 import json
 from collections.abc import Mapping
-from datetime import UTC, datetime
+from datetime import datetime
 from typing import Any
 
 from .._flows.values import BATCH
 from .._json.hints import signature_of
-from .._plain import convert
+from .._plain import convert, pb
 from .._tasks.arguments import HEADER
 from .._tasks.events import matches
 from .._tasks.task import Task
 from ..values import Progress
-from .store import Entry
+
+# A dead letter is listed where it died.
+_ENDS: dict[int, str] = {
+    pb.ListedJob.END_DONE: "done",
+    pb.ListedJob.END_PUBLISHED: "done",
+    pb.ListedJob.END_MOVED: "dead",
+    pb.ListedJob.END_REMOVED: "removed",
+}
 
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
@@ -49,43 +56,42 @@ class Sent:
     key_scope: str = ""
 
 
-def is_for(task: Any, entry: Entry) -> bool:
+def is_for(task: Any, item: pb.Item) -> bool:
     """`task` is ours or Django's."""
-    item = entry.item
     if not item.topic:
         return item.headers.get(HEADER) == (task.name if isinstance(task, Task) else task.module_path)
     return isinstance(task, Task) and item.queue == task.queue and any(matches(it, item.topic) for it in task.topics)
 
 
-def view(entry: Entry, state: str, task: Any = None) -> Sent:
-    item, new = entry.item, entry.new
+def view(listed: pb.ListedJob, due_times: Mapping[int, datetime], task: Any = None) -> Sent:
+    item = convert.item(listed.item)
     same = ("attempts", "last_error", "id", "queue", "topic", "group", "key", "key_scope", "priority", "body")
     return Sent(
         task="" if item.topic else item.headers.get(HEADER, ""),
-        arguments=_arguments(entry, task),
-        state=state,
+        arguments=_arguments(listed.item, task),
+        state=_ENDS.get(listed.end, item.state),
         headers=dict(item.headers),
-        replace=new.replace,
-        delay=entry.delay,
-        progress=convert.saved(item.saved).progress,
-        due_time=new.due_time.ToDatetime(UTC) if new.HasField("due_time") else convert._time(item, "due_time"),
-        ttl=convert._length(new.ttl) or None,
+        replace=listed.item.replace,
+        delay=convert._length(listed.delay),
+        progress=convert.saved(listed.item.saved).progress,
+        due_time=due_times.get(listed.item.due_time.ToMilliseconds(), item.due_time),
+        ttl=convert._length(listed.ttl) or None,
         **{name: getattr(item, name) for name in same},
     )
 
 
-def _arguments(entry: Entry, task: Any) -> dict[str, Any]:
+def _arguments(item: pb.Item, task: Any) -> dict[str, Any]:
     try:
-        plain = json.loads(entry.item.body)
+        plain = json.loads(item.body)
     except ValueError:
         return {}
     if not isinstance(plain, dict):
         return {}
-    if BATCH in entry.item.headers:
+    if BATCH in item.headers:
         plain = dict(plain.get("arguments", {}))
     if isinstance(task, Task):
-        headers = dict(entry.item.headers)
-        return task._read_event(task._codec, plain, headers) if entry.item.topic else task._codec.decode(plain, headers)
+        headers = dict(item.headers)
+        return task._read_event(task._codec, plain, headers) if item.topic else task._codec.decode(plain, headers)
     if task is None:
         return plain
     context = [None] * task.takes_context

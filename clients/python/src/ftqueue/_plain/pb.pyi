@@ -1848,12 +1848,14 @@ class AdvanceRequest(_message.Message):
     def __init__(self, by: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., until_ready: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class AdvanceResponse(_message.Message):
-    __slots__ = ("passed", "ready")
+    __slots__ = ("passed", "ready", "running")
     PASSED_FIELD_NUMBER: _ClassVar[int]
     READY_FIELD_NUMBER: _ClassVar[int]
+    RUNNING_FIELD_NUMBER: _ClassVar[int]
     passed: _duration_pb2.Duration
     ready: bool
-    def __init__(self, passed: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., ready: _Optional[bool] = ...) -> None: ...
+    running: bool
+    def __init__(self, passed: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., ready: _Optional[bool] = ..., running: _Optional[bool] = ...) -> None: ...
 
 class TakeRequest(_message.Message):
     __slots__ = ("queues", "job")

@@ -43,14 +43,14 @@ class Replicas:
         self.is_closed = False
         # Whether the log can still say that the client knows only one replica, and that it passes a fake cluster by.
         self.warns_if_alone = len(settings.endpoints) == 1
-        self._warns_of_fake = True
+        self.warns_of_fake = True
 
     def __len__(self) -> int:
         return len(self._endpoints)
 
     def link(self, deadline: float) -> Steps[Link | Error]:
-        if Replicas.fakes and self._warns_of_fake:
-            self._warns_of_fake = False
+        if Replicas.fakes and self.warns_of_fake:
+            self.warns_of_fake = False
             log.warning("this Client calls a real cluster, and not the test's fake: use app.client instead")
         with self._lock:
             if self.is_closed:
