@@ -2,7 +2,7 @@
 
 use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use ftqueue::{
     Flow, ItemState, NewJob, NewSchedule, QueueUpdate, ReceiveOptions, Release, TestServer, Worker,
@@ -58,17 +58,49 @@ async fn a_lease_never_ends_and_a_retry_has_no_jitter() {
 }
 
 #[tokio::test]
-async fn a_schedule_fires_for_its_last_100_times_also_if_it_is_set_late() {
+async fn a_schedule_fires_for_its_last_100_times_and_a_declared_one_from_the_start() {
     let server = server();
     server.advance(DAY).await.unwrap();
-    let schedule = NewSchedule::new("* * * * *", NewJob::new("x"));
-    server.client().set_schedule("q", "minutely", schedule).await.unwrap();
+    let declared = NewJob::new("x").header("declared-in-code", "1");
+    for (queue, job) in [("q", declared), ("by hand", NewJob::new("x"))] {
+        let schedule = NewSchedule::new("* * * * *", job);
+        server.client().set_schedule(queue, "minutely", schedule).await.unwrap();
+    }
+    assert!(server.sent("by hand").await.unwrap().is_empty());
     server.advance(150 * DAY).await.unwrap();
     let sent = server.sent("q").await.unwrap();
     let times = Vec::from_iter(sent.iter().map(|it| it.job.due_time().unwrap()));
     let gaps = Vec::from_iter(times.windows(2).map(|it| it[1].duration_since(it[0]).unwrap()));
     let minutes = [60 * SECOND; 99];
     assert_eq!(gaps, [&minutes[..], &[150 * DAY - 99 * 60 * SECOND], &minutes].concat());
+}
+
+#[tokio::test]
+async fn a_schedule_that_no_worker_serves_neither_floods_nor_slows_a_long_run() {
+    let server = server();
+    let client = server.client();
+    client.update_queue("full", QueueUpdate::default().max_items(1)).await.unwrap();
+    for (queue, cron) in [("full", "@monthly"), ("unserved", "* * * * *")] {
+        client.set_schedule(queue, "s", NewSchedule::new(cron, "x")).await.unwrap();
+    }
+    server.idle(&["q"], 3_000 * DAY).await;
+    for (queue, jobs) in [("full", 1), ("unserved", 100)] {
+        assert_eq!(server.sent(queue).await.unwrap().len(), jobs);
+    }
+}
+
+#[tokio::test]
+async fn a_due_time_and_its_expiry_count_from_the_clock_of_the_test() {
+    for ahead in [DAY, 400 * DAY] {
+        let server = server();
+        server.advance(ahead).await.unwrap();
+        let job = NewJob::new("x").due_time(SystemTime::now() + DAY).ttl(DAY);
+        server.client().send_jobs("q", [job]).await.unwrap();
+        for state in [ItemState::Delayed, ItemState::Ready, ItemState::Dead] {
+            assert_eq!(states(&server).await, [state]);
+            server.advance(DAY).await.unwrap();
+        }
+    }
 }
 
 #[tokio::test]

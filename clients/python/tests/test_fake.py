@@ -288,6 +288,19 @@ def test_a_due_time_counts_from_the_clock_of_the_test_also_after_an_advance(fake
         assert [job.state for job in fake.sent(task)] == states
 
 
+def test_earlier_events_reach_a_handler_once_and_on_time(fake, app):
+    app.queue("default", max_items=1, max_idle=60)
+    seen = []
+    app.task(lambda job, n: seen.append(n), name="handler", topics="t")
+    app.publish("t", {"n": 1})
+    app.publish("t", {"n": 2}, due_time=datetime.now(UTC) + timedelta(seconds=60))
+    # The second pause deletes the queue, and the run declares it again.
+    for _ in range(2):
+        fake.advance(120)
+        fake.run(app)
+        assert seen == [1, 2]
+
+
 def test_the_jobs_can_be_listed_after_the_block_and_the_server_is_gone():
     with FakeCluster() as fake:
         app = ftqueue.App()

@@ -44,7 +44,7 @@ struct Serve {
 /// If there is no temporary directory.
 pub(crate) fn run(arguments: &TestServerArguments) -> io::Result<Exit> {
     let directory = tempfile::Builder::new().prefix("ftqueue-test-").tempdir()?;
-    // Nobody is ever called at the address in the list.
+    // Nobody is ever called at the address in the list. With less memory, `share_one_arena` would run the program again.
     let line = format!(
         "serve --id 0 --cluster 0=127.0.0.1:1 --ring-listen 127.0.0.1:0 --listen 127.0.0.1:{} --durability async \
          --segment-length 1048576 --memory 2GiB --api-threads 0 --journal-keep 0s --no-compare --log error --data",

@@ -3,12 +3,14 @@
 use crate::core::jobs::cron::Timetable;
 use crate::core::jobs::queue::Queues;
 use crate::core::jobs::service::{Cluster, Service};
-use crate::model::operation::work::Occurrence;
+use crate::model::operation::work::{Content, Occurrence};
 use crate::model::operation::{Command, InternalOp, Operation};
 use crate::model::types::Instant;
 
 /// For how many of its times a schedule fires at once. A test that skips a month must not drown in a job for each minute.
 const MOST_FIRINGS: usize = 100;
+/// The header with which the libraries mark a schedule that is in an app's code.
+const DECLARED: &str = "declared-in-code";
 /// The length of a tick, in milliseconds.
 const TICK: u64 = 1_000;
 
@@ -16,7 +18,7 @@ const TICK: u64 = 1_000;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct TestClock {
     /// What it showed at first.
-    pub(super) start: u64,
+    start: u64,
     now: u64,
     /// What the machine's clock shows.
     real: u64,
@@ -25,6 +27,11 @@ pub(super) struct TestClock {
 impl TestClock {
     pub(super) fn at(start: u64) -> Self {
         Self { start, now: start, real: start }
+    }
+
+    /// From when a new schedule with this job fires. In production, workers have declared theirs long ago. A test runs its worker last.
+    pub(super) fn start_of(self, job: &Content) -> u64 {
+        if job.headers().iter().any(|(name, _)| *name == DECLARED) { self.start } else { self.now }
     }
 }
 
@@ -54,7 +61,7 @@ impl Service {
         if let Command::Job(call) = &operation.command {
             self.state.queues.backdate(call);
         }
-        self.skip_firings(clock.now, MOST_FIRINGS);
+        self.skip_firings(clock.now, MOST_FIRINGS, &[]);
         self.settle_at(clock);
     }
 
@@ -63,8 +70,8 @@ impl Service {
     pub(crate) fn advance(&mut self, by: Option<u64>, served: &[Box<str>]) -> u64 {
         let Some(mut clock) = self.test_clock else { return 0 };
         let (from, end) = (clock.now, by.map(|by| clock.now + by));
-        if let Some(end) = end.filter(|_| served.is_empty()) {
-            self.skip_firings(end, MOST_FIRINGS);
+        if let Some(end) = end {
+            self.skip_firings(end, MOST_FIRINGS, served);
         }
         while !self.state.queues.can_deliver(served) {
             let (due, tick) = self.state.queues.next_chances(served);
@@ -74,7 +81,7 @@ impl Service {
                 break;
             }
             if end.is_none() {
-                self.skip_firings(goal, 0);
+                self.skip_firings(goal, 0, &[]);
             }
             // Each step is one time of the calendar, so that all happens in its order.
             let queues = &mut self.state.queues;
@@ -117,9 +124,11 @@ impl Service {
         Some(InternalOp::Fire { version, now, at, next })
     }
 
-    /// Each schedule passes over its times up to `until`, except for the last `kept`.
-    fn skip_firings(&mut self, until: u64, kept: usize) {
-        let due = self.state.queues.firings().take_while(|(due, ..)| *due <= until);
+    /// Each schedule passes over its times up to `until`, except for the last `kept`. Those of `served` queues keep all.
+    fn skip_firings(&mut self, until: u64, kept: usize, served: &[Box<str>]) {
+        let queues = &self.state.queues;
+        let due = queues.firings().take_while(|(due, ..)| *due <= until);
+        let due = due.filter(|(_, version, _)| !queues.fires_into(*version, served));
         let skips = due.filter_map(|(_, version, schedule)| {
             let table = Timetable::new(&schedule.cron, &schedule.zone).ok()?;
             let next = first_of_last(&table, schedule.next, until, kept)?;

@@ -37,7 +37,9 @@ class Watch:
             self._looks[job := (response.item.queue, response.item.id)] += 1
             if self._looks[job] > _MOST_LOOKS:
                 del self._looks[job]
-                raise RuntimeError("the fake cluster runs no job by itself: call its run() before you wait for a result")
+                raise RuntimeError(
+                    "the fake cluster runs no job by itself: call its run() before you wait for a result"
+                )
 
 
 @dataclasses.dataclass(frozen=True)

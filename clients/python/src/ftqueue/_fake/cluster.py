@@ -81,7 +81,10 @@ class FakeCluster:
         self._caller.flush()
         if self._started and (getattr(task, "topics", None) or (isinstance(task, Task) and self._may_fire(task))):
             task._app.declare()
-        hidden, internal = (pb.ListedJob.END_REMOVED, pb.ListedJob.END_PUBLISHED), (results.queue_of(""), register.PREFIX)
+        hidden, internal = (
+            (pb.ListedJob.END_REMOVED, pb.ListedJob.END_PUBLISHED),
+            (results.queue_of(""), register.PREFIX),
+        )
         jobs = [each for each in self._listed() if each.end not in hidden and not each.item.queue.startswith(internal)]
         # A dead letter is listed where it died.
         jobs = [each for each in jobs if not each.item.HasField("source")]

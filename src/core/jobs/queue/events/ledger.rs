@@ -39,8 +39,8 @@ pub(in crate::core::jobs::queue) struct Ledger {
     entries: Vec<Listed>,
     /// Of the jobs that have not left: where in `entries` each is, and its turn.
     jobs: BTreeMap<(Name, u64), (usize, Turn)>,
-    /// Where in `entries` each event is, and the queues that have got it.
-    events: Vec<(usize, BTreeSet<QueueId>)>,
+    /// Where in `entries` each event is, the `lead` at that time, and the queues that have got it.
+    events: Vec<(usize, i64, BTreeSet<Name>)>,
     bytes: usize,
     last_turn: u64,
     /// The tasks that have had a failure handler in each queue.
@@ -94,6 +94,12 @@ impl Ledger {
         }
     }
 
+    /// The ids of a queue's jobs.
+    pub(in crate::core::jobs::queue) fn jobs_of(&self, queue: &Name) -> Vec<u64> {
+        let jobs = self.jobs.range((queue.clone(), 0)..=(queue.clone(), u64::MAX));
+        jobs.map(|((_, id), _)| *id).collect()
+    }
+
     pub(in crate::core::jobs::queue) fn turn_of(&self, queue: &Name, id: u64) -> Option<Turn> {
         self.jobs.get(&(queue.clone(), id)).map(|(_, turn)| *turn)
     }
@@ -109,23 +115,24 @@ impl Ledger {
     pub(in crate::core::jobs::queue) fn published(
         &mut self,
         event: &Content,
-        subscribers: BTreeSet<QueueId>,
+        subscribers: BTreeSet<Name>,
     ) {
         let item = Item::untried(Name::from(""), 0, event.clone());
         if let Some(place) = self.add(item, Some(Left::Published)) {
-            self.events.push((place, subscribers));
+            self.events.push((place, self.lead, subscribers));
         }
     }
 
-    /// The events that a queue has not got yet, of the topics that it `wants`. From now on it has got them.
+    /// The events that a queue has not got yet, of the topics that it `wants`, each with its `lead`. From now on it has got them.
     pub(in crate::core::jobs::queue) fn take_missed(
         &mut self,
-        queue: QueueId,
+        queue: &Name,
         wants: impl Fn(&str) -> bool,
-    ) -> Vec<Content> {
-        let missed = self.events.iter_mut().filter_map(|(place, subscribers)| {
+    ) -> Vec<(Content, i64)> {
+        let missed = self.events.iter_mut().filter_map(|(place, lead, subscribers)| {
             let event = &self.entries.get(*place)?.item.content;
-            (wants(&event.options().topic?) && subscribers.insert(queue)).then(|| event.clone())
+            (wants(&event.options().topic?) && subscribers.insert(queue.clone()))
+                .then(|| (event.clone(), *lead))
         });
         missed.collect()
     }

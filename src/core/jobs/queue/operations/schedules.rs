@@ -91,6 +91,10 @@ impl Queues {
             match (!overlaps)
                 .then(|| self.store(&[], std::iter::once((&*queue, &items[..])), Leeway::None))
             {
+                // A jump of a test's clock would stop for each minute.
+                Some(Err(_)) if self.is_test() => {
+                    return self.schedules.put(id, schedule, next.time);
+                }
                 Some(Err(_)) => {
                     let latest = if schedule.is_interval() { next.time } else { u64::MAX };
                     return self.schedules.put(id, schedule, latest.min(now + TRY_AGAIN));

@@ -1,4 +1,4 @@
-//! What differs in a test server. It is one replica that never reads its log again, so these changes need no operations.
+//! What differs in a test server. It is one replica that never starts again from its files, so these changes need no operations.
 
 use std::collections::BTreeSet;
 
@@ -9,9 +9,11 @@ use crate::core::jobs::queue::items::details::Details;
 use crate::core::jobs::queue::items::item_record::{BY_CALENDAR, ItemState, calendar_time, end_of};
 use crate::core::jobs::queue::items::{Lease, StoredQueue};
 use crate::core::jobs::queue::state::Queues;
-use crate::model::operation::QueueId;
 use crate::model::operation::work::limits::{MAX_AHEAD, MAX_ANSWER};
-use crate::model::operation::work::{Content, Item, ItemOptions, JobOp, Mailbox, Publication, State};
+use crate::model::operation::work::{
+    Content, Item, ItemOptions, JobOp, Mailbox, Publication, State,
+};
+use crate::model::operation::{Name, QueueId};
 
 /// What a listed job takes at most besides its body and headers, in bytes.
 const LISTED: usize = 2_000;
@@ -29,8 +31,11 @@ pub(super) fn follow_test_clock(
     *due = ledger.due(kept);
     // A record keeps no expiry of its own: that follows from the content.
     if let Some(ttl) = options.ttl {
-        let ttl = Some(ttl.saturating_add_signed(ledger.lead).clamp(1, MAX_AHEAD));
-        let options = ItemOptions { ttl, ..options };
+        // The due time should stay as the caller gave it.
+        let options = match ttl.checked_add_signed(ledger.lead) {
+            ttl @ Some(1..=MAX_AHEAD) => ItemOptions { ttl, ..options },
+            _ => ItemOptions { due_time: *due, ..options },
+        };
         *kept = Content::with_options(kept.push_time(), &options, kept.headers(), kept.body());
         details.expires = options.expiry(kept.push_time());
     }
@@ -106,8 +111,9 @@ impl Queues {
     pub(super) fn note_published(&mut self, publications: &[Publication]) {
         let Some(ledger) = &mut self.recorder.ledger else { return };
         for Publication { topic, items } in publications {
+            let ids = self.subscriptions.subscribers(topic).into_keys();
             let subscribers: BTreeSet<_> =
-                self.subscriptions.subscribers(topic).into_keys().collect();
+                ids.filter_map(|id| Some(self.queues.get(&id)?.name.clone())).collect();
             items.iter().for_each(|event| ledger.published(event, subscribers.clone()));
         }
     }
@@ -125,9 +131,10 @@ impl Queues {
     fn store_missed_events(&mut self, name: &str) -> Option<()> {
         let id = self.find(name)?;
         let wants = |topic: &str| self.subscriptions.subscribers(topic).contains_key(&id);
-        for event in self.recorder.ledger.as_mut()?.take_missed(id, wants) {
-            // A full queue goes without it: the publisher has had its response.
-            drop(self.store(&[], std::iter::once((name, &[event][..])), Leeway::None));
+        for (event, lead) in self.recorder.ledger.as_mut()?.take_missed(&Name::from(name), wants) {
+            self.recorder.ledger.as_mut()?.lead = lead;
+            // The publisher has had its response, so it cannot wait for room.
+            drop(self.store(&[], std::iter::once((name, &[event][..])), Leeway::Beyond));
         }
         Some(())
     }
@@ -137,10 +144,11 @@ impl Queues {
         let (queue, ledger) = (self.queues.get(&id)?, self.recorder.ledger.as_mut()?);
         let is_new = |task: &&str| ledger.handled.insert((id, (*task).into()));
         let new = Vec::from_iter(queue.texts()?.on_failure.iter().map(|it| &**it).filter(is_new));
-        let mut dead = queue.first_in(State::Dead, self.level);
+        let mut dead = if new.is_empty() { Vec::new() } else { ledger.jobs_of(&queue.name) };
         dead.retain(|job| {
             let task = queue.work().and_then(|work| work.handled_task(queue.ready(), *job));
             task.is_some_and(|task| new.contains(&task))
+                && matches!(queue.state_of(*job), Some((State::Dead, _)))
         });
         self.change(id, |queue, _| {
             queue.with_work(|work, ready| {
@@ -170,6 +178,13 @@ impl Queues {
     /// Whether one of these queues can deliver a job now.
     pub(crate) fn can_deliver(&self, names: &[Box<str>]) -> bool {
         self.all_named(names).any(|queue| queue.available() > 0)
+    }
+
+    /// Whether the schedule with this version sends to one of these queues, and that is not paused.
+    pub(crate) fn fires_into(&self, version: u64, names: &[Box<str>]) -> bool {
+        let id = self.schedules.with_version(version).map(|(id, _)| id);
+        let mut served = names.iter().filter_map(|name| self.named_queue(name).ok());
+        served.any(|(its, queue)| Some(its) == id && !queue.settings().paused)
     }
 
     /// Whether one of these queues has a leased job.

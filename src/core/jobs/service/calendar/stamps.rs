@@ -50,8 +50,7 @@ impl Service {
         if let JobOp::SetSchedule { schedule, .. } = work {
             // The API has checked both.
             let table = Timetable::new(&schedule.cron, &schedule.zone);
-            // In production, workers have declared their schedules long ago. A test runs its worker last.
-            let since = self.test_clock.map_or(time, |clock| clock.start);
+            let since = self.test_clock.map_or(time, |clock| clock.start_of(&schedule.item));
             schedule.next = table.map_or(NEVER, |table| table.first_after(since));
         }
         if let JobOp::Save(Save { wait_for: Some(wait), .. }) = work {
