@@ -154,7 +154,7 @@ func TestFailedFlowIsJudgedAgainByARetryAndRunsFromTheStartByARestart(t *testing
 }
 
 func TestAWorkerOfAnOlderDeployLeavesAHandlerOn(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		fake := ftqueuetest.New(t)
 		newer := &site{T: t, ctx: t.Context(), client: fake.Client, queue: "q"}
 		older := &site{T: t, ctx: t.Context(), client: fake.Client, queue: "q"}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"log/slog"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"ftqueue"
@@ -26,7 +25,7 @@ func TestAWorkerInWhichTooManyFunctionsHangEndsBesideAnEndlessJob(t *testing.T) 
 		"whose single attempt has no time limit":   {[]ftqueue.TaskOption{single}, 10, api.StateDead, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
 				defer cancel()
 				s := &site{T: t, ctx: t.Context(), client: ftqueuetest.New(t).Client, queue: "q"}

@@ -3,13 +3,15 @@ package ftqueue
 import (
 	"bytes"
 	"cmp"
+	"crypto/sha256"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"ftqueue/api"
-	"ftqueue/internal/names"
 	"ftqueue/internal/wire"
 )
 
@@ -104,7 +106,13 @@ func marshal(value any) ([]byte, error) {
 	return bytes.TrimSpace(buffer.Bytes()), err
 }
 
-func shortened(name string) string { return names.Shortened(name) }
+// shortened fits a name into 100 bytes, in the same way as the cluster and the other libraries.
+func shortened(name string) string {
+	if len(name) <= 100 {
+		return name
+	}
+	return fmt.Sprintf("%s#%x", strings.ToValidUTF8(name[:35], ""), sha256.Sum256([]byte(name)))
+}
 
 // An Option applies to one job. As a [TaskOption], it is the default for all jobs of the task.
 type Option func(*NewJob)

@@ -30,6 +30,7 @@ func TestAnIntervalHasTheSpellingsOfADelayAndNoDrift(t *testing.T) {
 
 func TestTheDueTimeOfAFiringIsInTheZoneOfItsSchedule(t *testing.T) {
 	inBubble(t, func(s *site, fake *proxy) {
+		fake.Advance(time.Until(time.Date(time.Now().UTC().Year()+1, time.January, 1, 0, 0, 0, 0, time.UTC)))
 		s = s.deploy()
 		var times []string
 		job := s.task("report", func(_ context.Context, job *ftqueue.Job, _ int) (int, error) {
@@ -40,7 +41,6 @@ func TestTheDueTimeOfAFiringIsInTheZoneOfItsSchedule(t *testing.T) {
 		s.is(s.client.Schedule(s.ctx, "set", "TZ=asia/tokyo 0 0 1 2 *", job), nil)
 		s.is(s.client.Schedule(s.ctx, "plain", "0 0 1 2 *", job), nil)
 		s.drain()
-		// A bubble begins in 2000.
 		fake.Advance(32 * 24 * time.Hour)
 		s.drain()
 		slices.Sort(times)

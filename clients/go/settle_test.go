@@ -4,7 +4,6 @@ import (
 	"context"
 	"log/slog"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"ftqueue"
@@ -38,7 +37,7 @@ func TestAChildWhoseCommitIsRefusedForTwoMinutes(t *testing.T) {
 		"repeats a forgotten request":     {"failed_precondition", "REQUEST_FORGOTTEN", "gone", (*ftqueue.Job).Then, ftqueue.Window(1)},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
 				caller := refusing{ftqueuetest.New(t).Client.API.Caller, &ftqueue.Error{Code: c.code, Reason: c.reason}, time.Now().Add(2 * time.Minute)}
 				s := &site{T: t, ctx: t.Context(), client: must(ftqueue.NewClient(ftqueue.Config{Caller: caller})), queue: "q"}
 				s.worker = ftqueue.NewWorker(s.client, ftqueue.WorkerConfig{Logger: slog.New(slog.DiscardHandler)})

@@ -115,9 +115,18 @@ func (s *site) with(config ftqueue.Config) *site {
 // deploy returns another program of the site's app.
 func (s *site) deploy() *site { return s.with(ftqueue.Config{App: s.queue}) }
 
-// inBubble runs a test on a fake, in a time that passes at once.
-func inBubble(t *testing.T, test func(*site, *proxy)) {
+// bubble runs a test in a time that passes at once. It begins now, as the clock of a fake does, and not in 2000.
+func bubble(t *testing.T, test func(*testing.T)) {
+	now := time.Now().Round(0)
 	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(now))
+		test(t)
+	})
+}
+
+// inBubble runs a test on a fake, in a bubble.
+func inBubble(t *testing.T, test func(*site, *proxy)) {
+	bubble(t, func(t *testing.T) {
 		fake := &proxy{ftqueuetest.New(t), func(any) error { return nil }}
 		s := &site{T: t, ctx: t.Context(), client: must(ftqueue.NewClient(ftqueue.Config{Caller: fake})), queue: "q"}
 		s.configure(ftqueue.WorkerConfig{})

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"ftqueue"
@@ -41,7 +40,7 @@ func TestFullMemoryMakesAParentLeaveItsSlotAndSaveNothing(t *testing.T) {
 func TestRefusedParentsTakeAFifthOfTheWorkersTimeAndReturnWithinFiveMinutes(t *testing.T) {
 	// Runs that overlap count once.
 	for concurrency, want := range map[int][]float64{1: {100, 179, 258, 300}, 4: {100, 100, 100, 100}} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble(t, func(t *testing.T) {
 			var mu sync.Mutex
 			var delays []float64
 			fake := &proxy{ftqueuetest.New(t), func(request any) error {

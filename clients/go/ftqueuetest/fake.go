@@ -1,12 +1,12 @@
-// Package ftqueuetest has a cluster in memory, for unit tests. The real client and worker run on it.
+// Package ftqueuetest gives each test a real replica whose clock the test moves. The real client and worker run on it.
+//
+// It needs the program ftqueue: the one that the variable FTQUEUE_BINARY names, or else the one in PATH.
 package ftqueuetest
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
-	"maps"
 	"strings"
 	"sync"
 	"testing"
@@ -14,120 +14,111 @@ import (
 
 	"ftqueue"
 	"ftqueue/api"
+	"ftqueue/internal/wire"
 )
 
-// A Fake has every option of a job and every setting of a queue, and refuses the values that a cluster refuses.
-// Its clock moves only with [Fake.Advance]. Its leases never end, and it checks no permissions.
-// Calls that it lacks fail with [ftqueue.ErrUnsupported].
+// A Fake is a process of `ftqueue test-server`, which stops when its test ends. It has every call of a cluster.
+// Its clock moves only with [Fake.Advance] and [Fake.RunFor]. Its leases never end, and it checks no permissions.
 type Fake struct {
 	// Client calls the fake. For one with other settings, use the fake as Config.Caller.
 	Client *ftqueue.Client
 
-	t         testing.TB
-	mu        sync.Mutex
-	now       time.Time
-	advanced  time.Duration
-	lastLease uint64
-	lastPlace int
-	queues    map[string]*queue
-	leased    map[uint64]*job
-	cancelled map[uint64]bool
-	sent      []api.Item
-	named     map[api.RequestName]exchange
-	// usedIDs is the highest id of a deleted queue. New queues begin above it, so no id is used twice.
-	usedIDs uint64
-	// onFull gets each refusal of a worker's report because a queue is full.
-	onFull func(err error, leases []uint64)
+	t      testing.TB
+	server server
+	// Calls take turns, so that the fields below agree with the server.
+	mu sync.Mutex
+	// The encoded receives that have found no job since the last other call.
+	idle map[string]bool
+	// The job of each lease, and what the workers have last reported of each job.
+	leased  map[uint64]api.JobID
+	reports map[api.JobID]report
+	// Since when a full queue has refused reports, while no job began or ended.
+	fullSince time.Time
 }
 
 // New returns an empty fake.
-func New(t testing.TB) *Fake { return NewWith(t, ftqueue.Config{}) }
+func New(t testing.TB) *Fake {
+	t.Helper()
+	return NewWith(t, ftqueue.Config{})
+}
 
 // NewWith returns an empty fake whose Client has the application's App and OnSend. A worker with schedules or topics needs that App.
 func NewWith(t testing.TB, config ftqueue.Config) *Fake {
-	f := &Fake{
-		t: t, now: time.Now(), queues: map[string]*queue{}, leased: map[uint64]*job{}, cancelled: map[uint64]bool{},
-		named: map[api.RequestName]exchange{}, onFull: func(error, []uint64) {},
-	}
+	t.Helper()
+	f := &Fake{t: t, idle: map[string]bool{}, leased: map[uint64]api.JobID{}, reports: map[api.JobID]report{}}
 	var err error
-	config.Caller = f
-	if f.Client, err = ftqueue.NewClient(config); err != nil {
-		t.Fatal(err)
+	if f.server, err = start(t); err != nil {
+		t.Fatalf("ftqueuetest: cannot start a test server: %v\nTo get one, %s.", err, install)
 	}
+	config.Caller = f
+	f.Client, err = ftqueue.NewClient(config)
+	f.check(err)
 	return f
 }
 
-// Run runs the worker until no job is ready. The test fails if a job is left with an error, other than a snooze or a cancel.
-// It also fails if a job waits for room in a queue that no job frees. To test failures, call [ftqueue.Worker.RunUntilEmpty] instead.
-func (f *Fake) Run(worker *ftqueue.Worker) {
-	f.t.Helper()
-	ctx, stop := context.WithCancelCause(f.t.Context())
-	defer stop(nil)
-	f.watchFull(stop)
-	err := worker.RunUntilEmpty(ctx)
-	if err := cmp.Or(context.Cause(ctx), err); err != nil {
+func (f *Fake) check(err error) {
+	if f.t.Helper(); err != nil {
 		f.t.Fatal(err)
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for _, q := range byName(f.queues) {
-		for _, j := range filter(q.jobs, func(j *job) bool { return j.hasFailed }) {
-			f.t.Fatalf("job %d of task %s failed: %s", j.ID, j.Task, j.LastError)
-		}
-	}
 }
 
-// watchFull gives up when reports have been refused for a while, and no job ran meanwhile. Otherwise the test would hang.
-func (f *Fake) watchFull(giveUp func(error)) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	var since time.Time
-	var lastLease uint64
-	waiting := map[uint64]bool{}
-	f.onFull = func(err error, leases []uint64) {
-		f.each(leases, func(j *job) { waiting[j.Lease] = true })
-		maps.DeleteFunc(waiting, func(lease uint64, _ bool) bool { return f.leased[lease] == nil })
-		if lastLease != f.lastLease || len(waiting) < len(f.leased) {
-			since, lastLease = time.Now(), f.lastLease
-		} else if time.Since(since) > 3*time.Second {
-			giveUp(err)
+// Call implements [api.Caller]. A Receive waits for 5 ms at most.
+func (f *Fake) Call(ctx context.Context, call api.Call, response any) error {
+	// A call that has begun goes on, because the leases of a lost response would never end.
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	var poll string
+	if receive, ok := call.Request.(*api.ReceiveRequest); ok && (receive.Wait == nil || *receive.Wait > 0) {
+		// A wait in the server would hold up the other calls, and without any an idle worker would spin.
+		time.Sleep(5 * time.Millisecond)
+		if receive.Wait = new(time.Duration); len(receive.Acks) == 0 {
+			poll = string(wire.Marshal(receive))
 		}
 	}
-}
-
-func (f *Fake) noteFull(err error, leases ...uint64) error {
-	if errors.Is(err, ftqueue.ErrFull) && leases != nil {
-		f.onFull(err, leases)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	// The clock stands still, so only another call can bring a job.
+	if f.idle[poll] {
+		return nil
 	}
+	err := f.server.call(call.Path, call.Request, response)
+	if poll != "" && err == nil && len(response.(*api.ReceiveResponse).Items) == 0 {
+		f.idle[poll] = true
+	} else {
+		clear(f.idle)
+	}
+	f.observe(ctx, call.Request, response, err)
 	return err
 }
 
-// Advance moves the clock, for delays, retries, rates, sleeps, timeouts of waits and all that expires.
+// Advance moves the clock, for delays, retries, rates, sleeps, timeouts of waits and all that expires. It runs no job: see [Fake.RunFor].
 // A schedule that fires sends a job for each of its times meanwhile, up to the last 100. Run the worker once before, so that it declares its schedules.
 func (f *Fake) Advance(duration time.Duration) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	end := f.now.Add(duration)
-	for _, one := range f.firingsUntil(end) {
-		f.moveTo(one.time)
-		f.fire(one)
-	}
-	f.moveTo(end)
+	f.t.Helper()
+	f.advance(duration, nil)
 }
 
-func (f *Fake) moveTo(now time.Time) {
-	f.now, f.advanced = now, f.advanced+now.Sub(f.now)
-	f.sweep()
+func (f *Fake) advance(by time.Duration, untilReady []string) (passed time.Duration) {
+	f.t.Helper()
+	var response advanceResponse
+	f.check(f.Call(context.Background(), api.Call{Path: "/ftqueue.v1.Testing/Advance", Request: &advanceRequest{&by, untilReady}}, &response))
+	return response.Passed
 }
 
 // Jobs returns the jobs that are in a queue now, in all states.
 func (f *Fake) Jobs(queue string) (items []api.Item) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for _, j := range value(f.queues[queue]).jobs {
-		items = append(items, f.view(j))
+	f.t.Helper()
+	for request := (api.ListItemsRequest{Queue: queue, PageSize: 1000}); ; {
+		page, err := f.Client.API.ListItems(context.Background(), request)
+		if errors.Is(err, ftqueue.ErrNotFound) {
+			return nil
+		}
+		f.check(err)
+		if items, request.PageToken = append(items, page.Items...), page.NextPageToken; page.NextPageToken == "" {
+			return items
+		}
 	}
-	return items
 }
 
 // Sent returns the arguments of all jobs of a task that were ever stored, in order.
@@ -136,20 +127,20 @@ func Sent[A any](f *Fake, task interface {
 	Name() string
 }) (sent []A) {
 	f.t.Helper()
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for _, item := range f.sent {
-		if item.Task != task.Name() || strings.HasPrefix(item.Queue, "ftqueue.results.") {
+	jobs, err := f.server.listJobs()
+	f.check(err)
+	for _, job := range jobs {
+		// The server lists a job again in each queue to which it moves.
+		hasMoved := job.Source != nil || !job.MoveTime.IsZero()
+		if job.Task != task.Name() || hasMoved || job.End == published || strings.HasPrefix(job.Queue, "ftqueue.results.") {
 			continue
 		}
 		var batch struct{ Arguments A }
 		var target any = &batch.Arguments
-		if item.Headers["ftqueue-batch"] != "" {
+		if job.Headers["ftqueue-batch"] != "" {
 			target = &batch
 		}
-		if err := json.Unmarshal(item.Body, target); err != nil {
-			f.t.Fatal(err)
-		}
+		f.check(json.Unmarshal(job.Body, target))
 		sent = append(sent, batch.Arguments)
 	}
 	return sent

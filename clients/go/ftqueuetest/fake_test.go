@@ -14,8 +14,6 @@ import (
 	"ftqueue/ftqueuetest"
 )
 
-// tests/scripted/go/test_fakes.py compares each setting and option with a cluster. These tests add a worker.
-
 type args struct{ Name string }
 
 var task = ftqueue.NewTask[args]("task")
@@ -99,31 +97,129 @@ func TestRunFailsForADeadLetterAndForAQueueThatStaysFull(t *testing.T) {
 	}
 }
 
-func TestAReplacedChildCountsAsSkippedUnlessItWasDead(t *testing.T) {
-	for _, state := range []string{"waiting", "running", "dead"} {
-		fake, index := ftqueuetest.New(t), task.Using(ftqueue.Key("same"), ftqueue.Replace())
-		id := must(task.Send(t.Context(), fake.Client, args{"parent"}))
-		worker := ftqueue.NewWorker(fake.Client, ftqueue.WorkerConfig{Concurrency: 1})
-		task.Handle(worker, func(ctx context.Context, job *ftqueue.Job, a args) error {
-			switch a.Name {
-			case "parent":
-				if err := ftqueue.Spawn(ctx, job, "all", index.Each([]args{{state}})); err != nil {
-					return err
+func TestRunFailsOnlyForAJobThatIsLeftWithAnError(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		first  error
+		option ftqueue.Option
+		said   string
+	}{
+		"retry":          {errors.New("broken"), ftqueue.Priority(0), "job 1 of task task failed: broken"},
+		"reject":         {ftqueue.Reject(errors.New("cancelled by the bank")), ftqueue.Priority(0), "cancelled by the bank"},
+		"expiry":         {ftqueue.Snooze(time.Hour, "later"), ftqueue.TTL(time.Minute), "expired"},
+		"wrapped snooze": {fmt.Errorf("wrapped: %w", ftqueue.Snooze(time.Hour, "later")), ftqueue.Priority(0), ""},
+		"retry and wait": {ftqueue.Retry(0, errors.New("broken")), ftqueue.Priority(0), ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			inner, runs := &failing{TB: t}, 0
+			fake := ftqueuetest.New(inner)
+			must(task.Send(t.Context(), fake.Client, args{}, c.option))
+			run(fake, func(ctx context.Context, job *ftqueue.Job, _ args) error {
+				if runs++; runs == 1 {
+					return c.first
 				}
-				// It expects a result, so it stays to show its counts.
-				_, err := ftqueue.Join[int](ctx, job)
-				return err
-			case "dead":
-				return ftqueue.Reject(errors.New("broken"))
-			case "running":
-				must(index.Send(ctx, fake.Client, args{}))
+				return ftqueue.Sleep(ctx, job, time.Hour)
+			})
+			if !strings.Contains(inner.said, c.said) || (inner.said == "") != (c.said == "") {
+				t.Fatal(inner.said, fake.Jobs("default"))
 			}
-			return ftqueue.Snooze(time.Hour, "later")
 		})
-		_ = worker.RunUntilEmpty(t.Context())
-		newer := must(index.Send(t.Context(), fake.Client, args{}))
-		if children := must(task.Status(t.Context(), fake.Client, id)).Children; newer == 0 || children.Skipped+children.Removed != 1 || (children.Removed == 1) != (state == "dead") {
-			t.Errorf("%s: the newer job has the id %d, and the children are %+v", state, newer, children)
+	}
+}
+
+const day = 24 * time.Hour
+
+func TestRunForPassesEachWaitOnTheWay(t *testing.T) {
+	t.Parallel()
+	fake, woken := ftqueuetest.New(t), 0
+	worker := ftqueue.NewWorker(fake.Client, ftqueue.WorkerConfig{})
+	task.Handle(worker, func(ctx context.Context, job *ftqueue.Job, _ args) error {
+		for i, days := range []time.Duration{3, 4, 5} {
+			if err := ftqueue.Sleep(ctx, job, days*day); err != nil {
+				return err
+			}
+			woken = i + 1
 		}
+		return nil
+	})
+	must(task.Send(t.Context(), fake.Client, args{}))
+	if fake.RunFor(worker, 12*day); woken != 3 || len(fake.Jobs("default")) != 0 {
+		t.Fatal(woken, fake.Jobs("default"))
+	}
+	must(task.Send(t.Context(), fake.Client, args{}))
+	if fake.RunFor(worker, 12*day-time.Millisecond); woken != 2 {
+		t.Fatal(woken)
+	}
+	if fake.RunFor(worker, time.Nanosecond); woken != 3 {
+		t.Fatal(woken)
+	}
+}
+
+func TestRunForRunsEachFiringBeforeTheNext(t *testing.T) {
+	t.Parallel()
+	fake, runs := ftqueuetest.NewWith(t, shop), 0
+	worker := ftqueue.NewWorker(fake.Client, ftqueue.WorkerConfig{})
+	task.Handle(worker, func(context.Context, *ftqueue.Job, args) error { runs++; return nil })
+	// With a key, a firing is skipped while the one before it waits.
+	worker.Schedule("daily", "@daily", task.With(args{}, ftqueue.Key("k")))
+	if fake.RunFor(worker, 3*day); runs != 3 {
+		t.Fatal(runs)
+	}
+}
+
+func TestRunForFailsForADeathOrAnErrorAtTheEndButNotForARetryThatSucceeds(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		first error
+		fails bool
+	}{
+		"early retry": {ftqueue.Retry(time.Hour, errors.New("broken")), false},
+		"late retry":  {ftqueue.Retry(2*day, errors.New("broken")), true},
+		"death":       {ftqueue.Reject(errors.New("broken")), true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			inner := &failing{TB: t}
+			fake := ftqueuetest.New(inner)
+			setPolicy(t, fake, "default", api.Policy{KeepDead: new(time.Hour)})
+			must(task.Send(t.Context(), fake.Client, args{}))
+			worker := ftqueue.NewWorker(fake.Client, ftqueue.WorkerConfig{})
+			task.Handle(worker, func(_ context.Context, job *ftqueue.Job, _ args) error {
+				if job.Attempts == 1 {
+					return c.first
+				}
+				return nil
+			})
+			if fake.RunFor(worker, day); strings.Contains(inner.said, "broken") != c.fails {
+				t.Fatal(inner.said)
+			}
+		})
+	}
+}
+
+func TestSentHasEachJobOnceWhereverItIsNow(t *testing.T) {
+	t.Parallel()
+	fake := ftqueuetest.New(t)
+	setPolicy(t, fake, "letters", api.Policy{})
+	setPolicy(t, fake, "default", api.Policy{DeadQueue: new("letters")})
+	// The long ones fill more than a page, and the server keeps their bodies on disk.
+	long := args{strings.Repeat("x", 900<<10)}
+	want := []args{{"done"}, {"dead"}, long, long, long, long, long, long}
+	ids := must(task.SendMany(t.Context(), fake.Client, want[:5]))
+	must(task.SendMany(t.Context(), fake.Client, want[5:], ftqueue.Delay(time.Hour)))
+	worker := ftqueue.NewWorker(fake.Client, ftqueue.WorkerConfig{})
+	task.Handle(worker, func(_ context.Context, _ *ftqueue.Job, a args) error {
+		if a.Name == "dead" {
+			return ftqueue.Reject(nil)
+		}
+		return nil
+	})
+	if err := worker.RunUntilEmpty(t.Context()); err != nil || len(fake.Jobs("letters")) != 1 {
+		t.Fatal(err)
+	}
+	must(fake.Client.RetryFlow(t.Context(), task.ByID(ids[1])))
+	if sent, left := ftqueuetest.Sent(fake, task), fake.Jobs("default"); !slices.Equal(sent, want) || len(left) != 4 || fake.Jobs("none") != nil {
+		t.Fatalf("sent %.10q, and %d are left", sent, len(left))
 	}
 }

@@ -57,13 +57,3 @@ func unitOf(name string) time.Duration {
 	}
 	return 0
 }
-
-// Interval returns the length of what Plain has returned, or 0 unless that is an interval of up to 366 days.
-func Interval(times string) time.Duration {
-	text, isInterval := strings.CutPrefix(times, "@every ")
-	length, err := time.ParseDuration(text)
-	if !isInterval || err != nil || !storedLength.MatchString(text) || length > 366*day {
-		return 0
-	}
-	return length
-}
