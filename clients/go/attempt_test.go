@@ -10,6 +10,7 @@ import (
 )
 
 func TestAFunctionThatReturnsNilAtItsTimeLimitHasNotDoneItsWork(t *testing.T) {
+	t.Parallel()
 	inBubble(t, func(s *site, fake *proxy) {
 		var ran []string
 		next := s.task("next", func(context.Context, *ftqueue.Job, int) (int, error) {

@@ -55,32 +55,35 @@ func TestEachRefusalAtASendOrADefinitionHasItsCure(t *testing.T) {
 }
 
 func TestEachRefusalInAJobHasItsCure(t *testing.T) {
-	s, _ := onFake(t)
-	text := ftqueue.NewResultTask[number, string]("text", ftqueue.Queue(s.queue), keep)
-	text.Handle(s.worker, func(_ context.Context, _ *ftqueue.Job, size number) (string, error) {
-		return strings.Repeat("x", size.N), nil
-	})
-	s.isDeadAfterwards(must(text.Send(s.ctx, s.client, number{1 << 20})), "only 1 MiB: put large data into")
-	s.isDeadAfterwards(s.send(s.task("parent", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
-		return 0, failure(text.FanOut(ctx, job, "texts", []number{{64 << 10}}))
-	}), 0), "only 64 KiB: put large data into")
-	s.isDeadAfterwards(s.send(s.task("loop", func(ctx context.Context, job *ftqueue.Job, _ int) (_ int, err error) {
-		for range 2 {
-			_, err = ftqueue.Step(ctx, job, "row", func() (int, error) { return 0, nil })
-		}
-		return 0, err
-	}), 0), "used twice: give each step and spawn its own")
+	t.Parallel()
+	// In a bubble no call takes time, so the short timeout below ends only while its job waits.
+	inBubble(t, func(s *site, _ *proxy) {
+		text := ftqueue.NewResultTask[number, string]("text", ftqueue.Queue(s.queue), keep)
+		text.Handle(s.worker, func(_ context.Context, _ *ftqueue.Job, size number) (string, error) {
+			return strings.Repeat("x", size.N), nil
+		})
+		s.isDeadAfterwards(must(text.Send(s.ctx, s.client, number{1 << 20})), "only 1 MiB: put large data into")
+		s.isDeadAfterwards(s.send(s.task("parent", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
+			return 0, failure(text.FanOut(ctx, job, "texts", []number{{64 << 10}}))
+		}), 0), "only 64 KiB: put large data into")
+		s.isDeadAfterwards(s.send(s.task("loop", func(ctx context.Context, job *ftqueue.Job, _ int) (_ int, err error) {
+			for range 2 {
+				_, err = ftqueue.Step(ctx, job, "row", func() (int, error) { return 0, nil })
+			}
+			return 0, err
+		}), 0), "used twice: give each step and spawn its own")
 
-	squares := s.task("square", square, keep)
-	waiter := s.task("waiter", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
-		ctx, cancel := context.WithTimeout(ctx, 30*time.Millisecond)
-		defer cancel()
-		return squares.Result(ctx, job.Client(), s.send(squares, 2, ftqueue.Delay(time.Hour)))
+		squares := s.task("square", square, keep)
+		waiter := s.task("waiter", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
+			ctx, cancel := context.WithTimeout(ctx, 30*time.Millisecond)
+			defer cancel()
+			return squares.Result(ctx, job.Client(), s.send(squares, 2, ftqueue.Delay(time.Hour)))
+		})
+		s.send(waiter, 0)
+		s.send(waiter, 0)
+		s.drain()
+		s.equal(strings.Count(s.log.String(), "the workers deadlock: use FanOut"), 1)
 	})
-	s.send(waiter, 0)
-	s.send(waiter, 0)
-	s.drain()
-	s.equal(strings.Count(s.log.String(), "the workers deadlock: use FanOut"), 1)
 }
 
 func TestAParentWhoseChildWasRemovedNamesTheRetryFromTheStart(t *testing.T) {

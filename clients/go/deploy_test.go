@@ -122,6 +122,7 @@ func TestAParentWaitsForCodeThatCanReadItsChildsResult(t *testing.T) {
 }
 
 func TestAFlowThatWakesAfterDaysStillWaitsForItsTask(t *testing.T) {
+	t.Parallel()
 	inBubble(t, func(s *site, _ *proxy) {
 		id := s.send(s.task("order", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
 			return amount.Wait(ctx, job, 100*time.Hour)
@@ -166,6 +167,7 @@ func TestStepsResetTheAttemptsAndAShutdownLeavesBeforeTheNextOne(t *testing.T) {
 }
 
 func TestAStepThatAShutdownPreventsDoesNotReturn(t *testing.T) {
+	t.Parallel()
 	for name, call := range map[string]func(ctx context.Context, step func()){
 		"directly": func(_ context.Context, step func()) { step() },
 		"in a group": func(_ context.Context, step func()) {
@@ -177,6 +179,7 @@ func TestAStepThatAShutdownPreventsDoesNotReturn(t *testing.T) {
 	} {
 		for _, hasMiddleware := range []bool{false, true} {
 			t.Run(fmt.Sprint(name, hasMiddleware), func(t *testing.T) {
+				t.Parallel()
 				inBubble(t, func(s *site, _ *proxy) {
 					var seen, cause error
 					if hasMiddleware {
@@ -209,6 +212,7 @@ func TestAStepThatAShutdownPreventsDoesNotReturn(t *testing.T) {
 }
 
 func TestAJobLeavesAlthoughItWaitsForTheGoroutineOfItsStep(t *testing.T) {
+	t.Parallel()
 	inBubble(t, func(s *site, _ *proxy) {
 		running, stop := context.WithCancel(s.ctx)
 		defer stop()

@@ -154,6 +154,7 @@ func TestFailedFlowIsJudgedAgainByARetryAndRunsFromTheStartByARestart(t *testing
 }
 
 func TestAWorkerOfAnOlderDeployLeavesAHandlerOn(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		fake := ftqueuetest.New(t)
 		newer := &site{T: t, ctx: t.Context(), client: fake.Client, queue: "q"}

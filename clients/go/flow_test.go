@@ -11,7 +11,6 @@ import (
 
 	"ftqueue"
 	"ftqueue/api"
-	"ftqueue/ftqueuetest"
 )
 
 func TestFlowFoldsBeyondTheCheckedInputsAndThenJoins(t *testing.T) {
@@ -108,6 +107,7 @@ func TestFlowKeepsTheResultsThatShareACommitWithARemovedChild(t *testing.T) {
 }
 
 func TestTimeLimitDuringAnOutageRepeatsNoFinishedStep(t *testing.T) {
+	t.Parallel()
 	inBubble(t, func(s *site, fake *proxy) {
 		back := time.Now().Add(time.Minute)
 		fake.intercept(func(request any) error {
@@ -154,7 +154,7 @@ func TestFlowOfADeadLetterNeedNotBeResumed(t *testing.T) {
 
 // The workers' suite has the other mistakes.
 func TestFlowMistakesAreLoudEvenIfTheirErrorsAreIgnored(t *testing.T) {
-	s := newSite(t, ftqueuetest.New(t).Client)
+	s, _ := onFake(t)
 	step := func(job *ftqueue.Job, name string, function func() (any, error)) {
 		_, _ = ftqueue.Step(s.ctx, job, name, function)
 	}
@@ -191,6 +191,7 @@ func TestARejectStandsAlthoughADeferredStepFollows(t *testing.T) {
 }
 
 func TestAParentWaitsForThePermissionToReadItsResults(t *testing.T) {
+	t.Parallel()
 	inBubble(t, func(s *site, fake *proxy) {
 		isGranted := false
 		fake.intercept(func(request any) error {

@@ -12,6 +12,7 @@ import (
 )
 
 func TestAWorkerInWhichTooManyFunctionsHangEndsBesideAnEndlessJob(t *testing.T) {
+	t.Parallel()
 	single, limit := ftqueue.MaxAttempts(1), ftqueue.TimeLimit(15*time.Minute)
 	for name, c := range map[string]struct {
 		options  []ftqueue.TaskOption
@@ -25,6 +26,7 @@ func TestAWorkerInWhichTooManyFunctionsHangEndsBesideAnEndlessJob(t *testing.T) 
 		"whose single attempt has no time limit":   {[]ftqueue.TaskOption{single}, 10, api.StateDead, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			bubble(t, func(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
 				defer cancel()

@@ -35,11 +35,13 @@ func (s *site) logAfter(wait func(), config ftqueue.WorkerConfig) {
 }
 
 func TestABlockedLogHoldsNoJob(t *testing.T) {
+	t.Parallel()
 	for name, function := range map[string]func(context.Context, *ftqueue.Job, int) (int, error){
 		"fails": func(context.Context, *ftqueue.Job, int) (int, error) { return 0, errors.New("503") },
 		"hangs": func(context.Context, *ftqueue.Job, int) (int, error) { time.Sleep(10 * time.Second); return 0, nil },
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			inBubble(t, func(s *site, _ *proxy) {
 				var isPaused atomic.Bool
 				resume := make(chan struct{})
@@ -67,6 +69,7 @@ func TestABlockedLogHoldsNoJob(t *testing.T) {
 }
 
 func TestABlockedLogKeepsItsFirstLinesInOrderAndCountsTheRest(t *testing.T) {
+	t.Parallel()
 	inBubble(t, func(s *site, _ *proxy) {
 		const jobs = 1100
 		resume := time.Now().Add(30 * time.Second)
@@ -96,6 +99,7 @@ func TestABlockedLogKeepsItsFirstLinesInOrderAndCountsTheRest(t *testing.T) {
 }
 
 func TestASlowLogIsCompleteWhenTheWorkerEnds(t *testing.T) {
+	t.Parallel()
 	inBubble(t, func(s *site, _ *proxy) {
 		// The log is blocked while the jobs run, and catches up while the worker ends.
 		pause := 1500 * time.Millisecond

@@ -46,6 +46,7 @@ func TestLargeIntegersSurviveInArgumentsOfTypeAny(t *testing.T) {
 }
 
 func TestLargeIntegersSurviveInStepsResultsAndFailures(t *testing.T) {
+	t.Parallel()
 	type object = map[string]any
 	inBubble(t, func(s *site, _ *proxy) {
 		got := object{}

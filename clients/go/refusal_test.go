@@ -30,6 +30,7 @@ func TestARefusedCallIsTriedAtTheOtherReplicas(t *testing.T) {
 }
 
 func TestAStepWaitsWhileItsWorkerIsRefused(t *testing.T) {
+	t.Parallel()
 	inBubble(t, func(s *site, fake *proxy) {
 		until := time.Now().Add(10 * time.Second)
 		fake.intercept(func(request any) error {
@@ -48,6 +49,7 @@ func TestAStepWaitsWhileItsWorkerIsRefused(t *testing.T) {
 }
 
 func TestANegativeDelayIsASecond(t *testing.T) {
+	t.Parallel()
 	for _, end := range []error{ftqueue.Snooze(-time.Hour, "late"), ftqueue.Retry(-time.Hour, errors.New("late"))} {
 		inBubble(t, func(s *site, _ *proxy) {
 			runs := 0

@@ -68,6 +68,7 @@ func TestADeployThatDropsMaxAttemptsMakesThemTheDefaultAgain(t *testing.T) {
 }
 
 func TestARollingDeployAnOldWorkerThatRestartsAndARollback(t *testing.T) {
+	t.Parallel()
 	inBubble(t, func(s *site, _ *proxy) {
 		stopOld := s.release("one", limited).start()
 		two := s.release("two", paced)
@@ -91,6 +92,7 @@ func TestARollingDeployAnOldWorkerThatRestartsAndARollback(t *testing.T) {
 }
 
 func TestAWiderPatternReplacesATopicWhileOldWorkersRun(t *testing.T) {
+	t.Parallel()
 	inBubble(t, func(s *site, _ *proxy) {
 		defer s.release("one", limited).start()()
 		defer s.release("*", paced).start()()
@@ -99,6 +101,7 @@ func TestAWiderPatternReplacesATopicWhileOldWorkersRun(t *testing.T) {
 }
 
 func TestDriftShowsASubscriptionThatAMovedSubscriberHasLeftBehind(t *testing.T) {
+	t.Parallel()
 	inBubble(t, func(s *site, _ *proxy) {
 		stop, moved := s.release("one", limited).start(), s.deploy()
 		moved.task("square", square, ftqueue.Queue("elsewhere"), ftqueue.Topics(s.queue+".one"))
@@ -123,6 +126,7 @@ func TestDriftAndDeclareSayThatAnotherAppWouldTakeEvents(t *testing.T) {
 }
 
 func TestAnOlderReleaseTakesOverFromAKilledWorker(t *testing.T) {
+	t.Parallel()
 	inBubble(t, func(s *site, fake *proxy) {
 		var isKilled atomic.Bool
 		fake.intercept(func(request any) error {
@@ -161,6 +165,7 @@ func TestAReleaseUndoesAQueueThatItDroppedButNotThatOfAStranger(t *testing.T) {
 }
 
 func TestWithoutPermissionsForItsNotesAWorkerDeclaresAndUndoesNothing(t *testing.T) {
+	t.Parallel()
 	for _, denied := range []string{"*api.ListItemsRequest", "*api.RemoveItemsRequest", "*api.PushRequest"} {
 		inBubble(t, func(s *site, fake *proxy) {
 			fake.intercept(func(request any) error {
@@ -214,6 +219,7 @@ func TestAnOverrideHoldsAgainstAWorkerAndIsNotTakenForTheValueBefore(t *testing.
 }
 
 func TestAWorkerTakesNoJobsOfAQueueWhoseLimitFoundNoRoom(t *testing.T) {
+	t.Parallel()
 	inBubble(t, func(s *site, fake *proxy) {
 		var hasRoom atomic.Bool
 		fake.intercept(func(request any) error {
@@ -288,6 +294,7 @@ func TestARenamedCronTaskFiresAlthoughAnOldJobHoldsItsKey(t *testing.T) {
 }
 
 func TestTheJobsOfARenamedCronTaskDoNotHoldUpItsGroup(t *testing.T) {
+	t.Parallel()
 	inBubble(t, func(s *site, _ *proxy) {
 		deploy := func(name string) (task, func()) {
 			r := s.deploy()
@@ -317,6 +324,7 @@ func TestTheJobsOfARenamedCronTaskDoNotHoldUpItsGroup(t *testing.T) {
 }
 
 func TestADeployStepLeavesTheJobsOfADeletedScheduleToTheWorkers(t *testing.T) {
+	t.Parallel()
 	inBubble(t, func(s *site, _ *proxy) {
 		before, after := s.deploy(), s.deploy()
 		sweep := before.task("sweep", square, ftqueue.Group("g"))

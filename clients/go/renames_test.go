@@ -38,6 +38,7 @@ func (s *site) warnsOf(want ...string) {
 }
 
 func TestWorkersWarnOfARenameWhileItsKeysAreKept(t *testing.T) {
+	t.Parallel()
 	for _, policy := range []api.Policy{{KeepKeys: new(30 * day)}, {KeyWindow: new(30 * day)}} {
 		inBubble(t, func(s *site, _ *proxy) {
 			s.set(api.SetQueueRequest{Policy: &policy})
@@ -52,6 +53,7 @@ func TestWorkersWarnOfARenameWhileItsKeysAreKept(t *testing.T) {
 }
 
 func TestTheRollbackOfARenameWarnsWhileKeysAreKept(t *testing.T) {
+	t.Parallel()
 	inBubble(t, func(s *site, _ *proxy) {
 		s.set(api.SetQueueRequest{Policy: &api.Policy{KeepKeys: new(30 * day)}})
 		s.deploy().having("bill").warnsOf()
@@ -66,6 +68,7 @@ func TestTheRollbackOfARenameWarnsWhileKeysAreKept(t *testing.T) {
 }
 
 func TestATaskThatLeavesItsKeptKeysGetsAWarning(t *testing.T) {
+	t.Parallel()
 	moved := regexp.MustCompile(`queue \\?"(\w+)\\?": the task \S+ has moved`)
 	inBubble(t, func(s *site, _ *proxy) {
 		billing := func(queue string) *site {
@@ -164,6 +167,7 @@ func TestARenameIsDriftUntilItIsDeclared(t *testing.T) {
 }
 
 func TestTheRulesOfARemovedTaskGoAfterADayUnlessItHasJobs(t *testing.T) {
+	t.Parallel()
 	inBubble(t, func(s *site, _ *proxy) {
 		deploy := func(want string, tasks ...string) {
 			s.Helper()

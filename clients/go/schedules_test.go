@@ -29,8 +29,8 @@ func TestAnIntervalHasTheSpellingsOfADelayAndNoDrift(t *testing.T) {
 }
 
 func TestTheDueTimeOfAFiringIsInTheZoneOfItsSchedule(t *testing.T) {
+	t.Parallel()
 	inBubble(t, func(s *site, fake *proxy) {
-		fake.Advance(time.Until(time.Date(time.Now().UTC().Year()+1, time.January, 1, 0, 0, 0, 0, time.UTC)))
 		s = s.deploy()
 		var times []string
 		job := s.task("report", func(_ context.Context, job *ftqueue.Job, _ int) (int, error) {
@@ -41,7 +41,7 @@ func TestTheDueTimeOfAFiringIsInTheZoneOfItsSchedule(t *testing.T) {
 		s.is(s.client.Schedule(s.ctx, "set", "TZ=asia/tokyo 0 0 1 2 *", job), nil)
 		s.is(s.client.Schedule(s.ctx, "plain", "0 0 1 2 *", job), nil)
 		s.drain()
-		fake.Advance(32 * 24 * time.Hour)
+		fake.Advance(time.Until(time.Now().UTC().AddDate(1, 0, 0)))
 		s.drain()
 		slices.Sort(times)
 		s.equal(times, []string{"1 February 00:00 Asia/Tokyo", "1 February 00:00 Europe/Berlin", "1 February 00:00 UTC"})

@@ -336,6 +336,7 @@ func TestATaskCanExceedTwentyAttemptsButNotALimitThatWasSet(t *testing.T) {
 }
 
 func TestAHandlerOfEventsIsToldHowToGetItsAttempts(t *testing.T) {
+	t.Parallel()
 	inBubble(t, func(s *site, _ *proxy) {
 		s = s.deploy()
 		s.task("square", square, ftqueue.Topics("order.*"), ftqueue.MaxAttempts(25))

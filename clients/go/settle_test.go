@@ -26,6 +26,7 @@ func (r refusing) Call(ctx context.Context, call api.Call, response any) error {
 }
 
 func TestAChildWhoseCommitIsRefusedForTwoMinutes(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		code, reason, state string
 		follow              func(*ftqueue.Job, context.Context, ...ftqueue.NewJob)
@@ -37,6 +38,7 @@ func TestAChildWhoseCommitIsRefusedForTwoMinutes(t *testing.T) {
 		"repeats a forgotten request":     {"failed_precondition", "REQUEST_FORGOTTEN", "gone", (*ftqueue.Job).Then, ftqueue.Window(1)},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			bubble(t, func(t *testing.T) {
 				caller := refusing{ftqueuetest.New(t).Client.API.Caller, &ftqueue.Error{Code: c.code, Reason: c.reason}, time.Now().Add(2 * time.Minute)}
 				s := &site{T: t, ctx: t.Context(), client: must(ftqueue.NewClient(ftqueue.Config{Caller: caller})), queue: "q"}

@@ -11,7 +11,6 @@ import (
 
 	"ftqueue"
 	"ftqueue/api"
-	"ftqueue/ftqueuetest"
 )
 
 var amount = ftqueue.NewSignal[int]("amount")
@@ -82,8 +81,7 @@ func TestSignalThatDoesNotFitWaitsForTheCodeOfTheNextDeploy(t *testing.T) {
 func TestSignalThatDoesNotFitIsDroppedAfterAnHourOrAtTheDeadline(t *testing.T) {
 	for timeout, then := range map[time.Duration]string{ftqueue.NoTimeout: "waiting", 30 * time.Minute: "done"} {
 		t.Run(then, func(t *testing.T) {
-			fake := ftqueuetest.New(t)
-			s := newSite(t, fake.Client)
+			s, fake := onFake(t)
 			order := s.task("order", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
 				if n, err := amount.Wait(ctx, job, timeout); !errors.Is(err, ftqueue.ErrNoSignal) {
 					return n, err
@@ -105,8 +103,7 @@ func TestSignalThatDoesNotFitIsDroppedAfterAnHourOrAtTheDeadline(t *testing.T) {
 }
 
 func TestSignalThatComesAfterTheTimeoutIsForTheNextWait(t *testing.T) {
-	fake := ftqueuetest.New(t)
-	s := newSite(t, fake.Client)
+	s, fake := onFake(t)
 	order := s.task("order", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
 		if n, err := amount.Wait(ctx, job, 2*time.Hour); !errors.Is(err, ftqueue.ErrNoSignal) {
 			return -n, err
@@ -125,7 +122,7 @@ func TestSignalThatComesAfterTheTimeoutIsForTheNextWait(t *testing.T) {
 	s.equal(must(amount.Send(s.ctx, s.client, order.ByID(id), 7)), false)
 	fake.Run(s.worker)
 	status := must(order.Status(s.ctx, s.client, id))
-	s.equal([]any{status.State, time.Until(status.Until).Round(time.Minute)}, []any{"delayed", 121 * time.Minute})
+	s.equal([]any{status.State, time.Until(status.Until).Round(time.Minute)}, []any{"delayed", time.Minute})
 	fake.Advance(time.Minute)
 	fake.Run(s.worker)
 	s.equal(must(order.Result(s.ctx, s.client, id)), 7)

@@ -54,6 +54,10 @@ func (b *logBuffer) String() string {
 
 func newSite(t *testing.T, client *ftqueue.Client) *site {
 	t.Parallel()
+	return siteOf(t, client)
+}
+
+func siteOf(t *testing.T, client *ftqueue.Client) *site {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	t.Cleanup(cancel)
 	s := &site{T: t, ctx: ctx, client: client, queue: rand.Text()}
@@ -93,14 +97,16 @@ func (p *proxy) Call(ctx context.Context, call api.Call, response any) error {
 }
 
 func onFake(t *testing.T) (*site, *proxy) {
+	// This comes first, so that no process runs for a test that waits for its turn.
+	t.Parallel()
 	fake := &proxy{ftqueuetest.New(t), func(any) error { return nil }}
-	return newSite(t, must(ftqueue.NewClient(ftqueue.Config{Caller: fake}))), fake
+	return siteOf(t, must(ftqueue.NewClient(ftqueue.Config{Caller: fake}))), fake
 }
 
-// onBoth also shows that the fake acts as a cluster does.
+// onBoth also covers what a fake lacks: the client's connection, and a clock that runs.
 func onBoth(t *testing.T, test func(*site)) {
 	t.Parallel()
-	t.Run("fake", func(t *testing.T) { test(newSite(t, ftqueuetest.New(t).Client)) })
+	t.Run("fake", func(t *testing.T) { s, _ := onFake(t); test(s) })
 	t.Run("cluster", func(t *testing.T) { test(onCluster(t)) })
 }
 

@@ -38,6 +38,7 @@ func TestFullMemoryMakesAParentLeaveItsSlotAndSaveNothing(t *testing.T) {
 }
 
 func TestRefusedParentsTakeAFifthOfTheWorkersTimeAndReturnWithinFiveMinutes(t *testing.T) {
+	t.Parallel()
 	// Runs that overlap count once.
 	for concurrency, want := range map[int][]float64{1: {100, 179, 258, 300}, 4: {100, 100, 100, 100}} {
 		bubble(t, func(t *testing.T) {

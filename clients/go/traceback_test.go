@@ -81,6 +81,7 @@ func TestATracebackHasTheCausesOrTheStackAndIsEqualForEqualFailures(t *testing.T
 }
 
 func TestATracebackGoesAsItsDigestForSomeMinutesAfterTheClusterGotIt(t *testing.T) {
+	t.Parallel()
 	inBubble(t, func(s *site, fake *proxy) {
 		refusals := []error{&ftqueue.Error{Code: "unavailable"}, nil, nil, nil}
 		calls := watchTracebacks(fake, func() (err error) { err, refusals = refusals[0], refusals[1:]; return err })
@@ -98,6 +99,7 @@ func TestATracebackGoesAsItsDigestForSomeMinutesAfterTheClusterGotIt(t *testing.
 }
 
 func TestAStormOfTracebacksIsBoundedAndDelaysNoJob(t *testing.T) {
+	t.Parallel()
 	inBubble(t, func(s *site, fake *proxy) {
 		var began []time.Time
 		held := make(chan struct{})

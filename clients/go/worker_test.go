@@ -13,7 +13,6 @@ import (
 
 	"ftqueue"
 	"ftqueue/api"
-	"ftqueue/ftqueuetest"
 )
 
 func TestAPanicFailsOnlyItsJob(t *testing.T) {
@@ -194,7 +193,7 @@ func TestMiddlewareLearnsWhetherAStoppedAttemptCounts(t *testing.T) {
 		counts bool
 	}{"abort": {ftqueue.MaxAttempts(2), false}, "single": {ftqueue.MaxAttempts(1), true}, "snooze": {ftqueue.TimeLimit(time.Millisecond), true}} {
 		t.Run(name, func(t *testing.T) {
-			s := newSite(t, ftqueuetest.New(t).Client)
+			s, _ := onFake(t)
 			var isFailure atomic.Bool
 			s.configure(ftqueue.WorkerConfig{Middleware: []ftqueue.Middleware{func(ctx context.Context, _ *ftqueue.Job, next func(context.Context) error) error {
 				err := next(ctx)
@@ -228,7 +227,7 @@ func TestAFunctionThatReturnsNilAtAnAbortHasNotDoneItsWork(t *testing.T) {
 }
 
 func TestAJobThatHasNotBegunCostsNoRate(t *testing.T) {
-	s := newSite(t, ftqueuetest.New(t).Client)
+	s, _ := onFake(t)
 	must(s.client.API.SetQueue(s.ctx, api.SetQueueRequest{Queue: s.queue, Policy: &api.Policy{MaxPerHour: new(uint32(1))}}))
 	s.send(ftqueue.NewResultTask[number, int]("unknown", ftqueue.Queue(s.queue)), 0)
 	known := s.task("square", square)

@@ -27,8 +27,9 @@ type Fake struct {
 	server server
 	// Calls take turns, so that the fields below agree with the server.
 	mu sync.Mutex
-	// The encoded receives that have found no job since the last other call.
-	idle map[string]bool
+	// The responses to the workers' polls. The clock stands still, so only another call can change them.
+	// In a bubble of testing/synctest, a minute would otherwise cost thousands of calls.
+	polls map[string][]byte
 	// The job of each lease, and what the workers have last reported of each job.
 	leased  map[uint64]api.JobID
 	reports map[api.JobID]report
@@ -45,7 +46,7 @@ func New(t testing.TB) *Fake {
 // NewWith returns an empty fake whose Client has the application's App and OnSend. A worker with schedules or topics needs that App.
 func NewWith(t testing.TB, config ftqueue.Config) *Fake {
 	t.Helper()
-	f := &Fake{t: t, idle: map[string]bool{}, leased: map[uint64]api.JobID{}, reports: map[api.JobID]report{}}
+	f := &Fake{t: t, polls: map[string][]byte{}, leased: map[uint64]api.JobID{}, reports: map[api.JobID]report{}}
 	var err error
 	if f.server, err = start(t); err != nil {
 		t.Fatalf("ftqueuetest: cannot start a test server: %v\nTo get one, %s.", err, install)
@@ -68,32 +69,30 @@ func (f *Fake) Call(ctx context.Context, call api.Call, response any) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	var poll string
+	_, isPoll := call.Request.(*api.CheckLeasesRequest)
 	if receive, ok := call.Request.(*api.ReceiveRequest); ok && (receive.Wait == nil || *receive.Wait > 0) {
 		// A wait in the server would hold up the other calls, and without any an idle worker would spin.
 		time.Sleep(5 * time.Millisecond)
-		if receive.Wait = new(time.Duration); len(receive.Acks) == 0 {
-			poll = string(wire.Marshal(receive))
-		}
+		receive.Wait, isPoll = new(time.Duration), len(receive.Acks) == 0
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	// The clock stands still, so only another call can bring a job.
-	if f.idle[poll] {
-		return nil
+	key := call.Path + string(wire.Marshal(call.Request))
+	if same, ok := f.polls[key]; ok && isPoll {
+		return wire.Unmarshal(same, response)
 	}
 	err := f.server.call(call.Path, call.Request, response)
-	if poll != "" && err == nil && len(response.(*api.ReceiveResponse).Items) == 0 {
-		f.idle[poll] = true
+	if received, ok := response.(*api.ReceiveResponse); isPoll && err == nil && (!ok || len(received.Items) == 0) {
+		f.polls[key] = wire.Marshal(response)
 	} else {
-		clear(f.idle)
+		clear(f.polls)
 	}
 	f.observe(ctx, call.Request, response, err)
 	return err
 }
 
 // Advance moves the clock, for delays, retries, rates, sleeps, timeouts of waits and all that expires. It runs no job: see [Fake.RunFor].
-// A schedule that fires sends a job for each of its times meanwhile, up to the last 100. Run the worker once before, so that it declares its schedules.
+// A schedule that fires sends a job for each of its times meanwhile, up to the last 100. So does one that is declared later.
 func (f *Fake) Advance(duration time.Duration) {
 	f.t.Helper()
 	f.advance(duration, nil)
