@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"ftqueue"
@@ -95,6 +96,28 @@ func TestRunFailsForADeadLetterAndForAQueueThatStaysFull(t *testing.T) {
 			t.Fatal(wanted, inner.said, fake.Jobs("other"))
 		}
 	}
+}
+
+func TestRunWaitsForASlowJobThatMakesRoom(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		fake, narrow := ftqueuetest.New(t), ftqueue.Queue("narrow")
+		setPolicy(t, fake, "narrow", api.Policy{MaxItems: new(uint64(1))})
+		must(fake.Client.Send(t.Context(), task.With(args{"slow"}, narrow), task.With(args{"first"})))
+		worker := ftqueue.NewWorker(fake.Client, ftqueue.WorkerConfig{Queues: []string{"default", "narrow"}})
+		task.Handle(worker, func(ctx context.Context, job *ftqueue.Job, a args) error {
+			switch a.Name {
+			case "slow":
+				time.Sleep(10 * time.Second)
+			case "first":
+				job.Then(ctx, task.With(args{"second"}, narrow))
+			}
+			return nil
+		})
+		if fake.Run(worker); len(ftqueuetest.Sent(fake, task)) != 3 || len(fake.Jobs("narrow")) != 0 {
+			t.Fatal(fake.Jobs("narrow"))
+		}
+	})
 }
 
 func TestRunFailsOnlyForAJobThatIsLeftWithAnError(t *testing.T) {

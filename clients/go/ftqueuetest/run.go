@@ -92,6 +92,7 @@ func (f *Fake) observe(ctx context.Context, request, response any, err error) {
 	news := delivered
 	switch request := request.(type) {
 	case *api.ReceiveRequest:
+		leases = slices.Clone(request.Acks)
 		// A job's own Receive has no worker's name.
 		if request.Worker != "" {
 			for _, queue := range request.Queues {
@@ -105,6 +106,8 @@ func (f *Fake) observe(ctx context.Context, request, response any, err error) {
 		if leases = request.Leases; request.Error != "" && !request.Snooze {
 			news, r.hasFailure = failed, true
 		}
+	case *api.AckRequest:
+		leases = request.Leases
 	case *api.CommitRequest:
 		leases = request.Acks
 	case *api.SaveRequest:
