@@ -53,6 +53,8 @@ pub(super) fn item(item: Item, as_text: bool) -> proto::Item {
         (State::Ready | State::Dead, _) => None,
     };
 
+    // Only a test server stores both: see `follow_test_clock`.
+    let given_expiry = options.due_time.zip(options.delay).map(|(due, ttl)| date(due + ttl));
     let (body, body_text) = body(&content, as_text && !body_lost);
     proto::Item {
         id,
@@ -72,7 +74,7 @@ pub(super) fn item(item: Item, as_text: bool) -> proto::Item {
         priority: options.priority.unwrap_or(0),
         key: text(options.key),
         replace: options.replace.is_some(),
-        expire_time: expires.map(timestamp),
+        expire_time: expires.map(|time| given_expiry.unwrap_or_else(|| timestamp(time))),
         worker: text(worker),
         waits_for: 0,
         topic: text(options.topic),

@@ -31,9 +31,9 @@ pub(super) fn follow_test_clock(
     *due = ledger.due(kept);
     // A record keeps no expiry of its own: that follows from the content.
     if let Some(ttl) = options.ttl {
-        // The due time should stay as the caller gave it.
+        // Callers should see the times that they gave. Beside a due time, `delay` has no effect, so it can keep their `ttl`.
         let options = match ttl.checked_add_signed(ledger.lead) {
-            ttl @ Some(1..=MAX_AHEAD) => ItemOptions { ttl, ..options },
+            moved @ Some(1..=MAX_AHEAD) => ItemOptions { ttl: moved, delay: Some(ttl), ..options },
             _ => ItemOptions { due_time: *due, ..options },
         };
         *kept = Content::with_options(kept.push_time(), &options, kept.headers(), kept.body());
