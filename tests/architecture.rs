@@ -8,6 +8,16 @@ use std::path::{Path, PathBuf};
 /// Each folder of layers, with its modules from the top down. A module imports only those in later rows.
 const LAYERS: &[(&str, &[&str])] = &[
     ("", &["lib main", "cli", "server client", "core net", "model", "test_tools"]),
+    (
+        "cli::queues::",
+        &[
+            "send work import export inspect change configure",
+            "select",
+            "lookup",
+            "flags",
+            "common",
+        ],
+    ),
     ("server::", &["metrics", "api", "monitor console", "runtime", "callers journal"]),
     ("net::", &["calls", "proto tls", "codec tasks watched"]),
     (
@@ -245,6 +255,22 @@ fn the_state_machine_names_the_module_of_each_import() {
         for path in paths_in(&module, &code).iter().filter(|_| module != "core::jobs::queue") {
             let name = path.strip_prefix("core::jobs::queue::").unwrap_or_default();
             assert!(!name.starts_with(char::is_uppercase), "{module} imports {path}");
+        }
+    }
+}
+
+/// The check of the layers allows imports from a `mod.rs` above a file. Here, each `mod.rs` only uses its files.
+#[test]
+fn the_commands_for_queues_import_nothing_from_above() {
+    let modules = code_of("cli/queues").into_iter().map(|(it, code)| (it.replace('/', "::"), code));
+    let modules = BTreeMap::from_iter(modules);
+    for (module, code) in &modules {
+        // In a module within a file, `super` is that file.
+        let code = code.replace("    use super::", "    use self::");
+        for path in paths_in(module, &code).iter().filter(|path| !modules.contains_key(*path)) {
+            let file = modules.keys().rfind(|file| is_within(path, file));
+            let is_above = file.is_some_and(|file| file != module && is_within(module, file));
+            assert!(!is_above, "{module} imports {path}: move that to a file of its own");
         }
     }
 }

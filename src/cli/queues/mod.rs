@@ -1,67 +1,34 @@
-//! The commands for work queues.
+//! The commands for work queues. A folder imports only from the rows below its own:
+//!
+//! ```text
+//! send work import export inspect change configure   the commands
+//! select   the jobs or queues that a command means
+//! lookup   what several commands ask the cluster
+//! flags    the flags and values of jobs and queues
+//! common   the caller, its output, and the question before a change
+//! ```
 
-mod bulk;
-mod consent;
-mod events;
+mod change;
+pub(super) mod common;
+mod configure;
 mod export;
-mod filter;
-mod flows;
+mod flags;
 mod import;
-mod json;
-mod key;
-mod leases;
-mod letters;
-mod manage;
-mod motion;
-mod moves;
-mod names;
-mod options;
-mod overrides;
-mod owners;
-mod peek;
-mod policy;
-mod prefix;
-mod quota;
-mod rate;
-mod retry;
-mod retry_failed;
-mod retry_flows;
-pub(super) mod schedule;
-mod schedule_body;
-mod search;
+mod inspect;
+pub(super) mod lookup;
+mod select;
 mod send;
-mod settings;
-mod signal;
-mod subscriptions;
-mod tables;
-mod tasks;
-mod timeline;
-mod usage;
-mod variables;
-mod visits;
 mod work;
-mod workers;
 
-use std::future::Future;
-use std::io::{self, Write as _};
-use std::pin::Pin;
-use std::time::Duration;
+use std::io;
 
 use clap::Subcommand;
-use serde::Serialize;
 
-use self::json::FailedRecord;
-pub(super) use self::motion::keeps_failing;
-use super::call::{explain, still_trying};
+use self::change::{key, leases, manage, moves, retry, signal};
+use self::common::caller::interruptible;
+use self::configure::{quota, schedule, settings, subscriptions, usage};
+use self::inspect::{events, list, peek, search, tasks, timeline, workers};
 use super::exit::Exit;
-use super::flags::arguments::{ConnectionArguments, OutputArguments};
-use super::stop::signals::Signals;
-use crate::client::{CallError, Client};
-use crate::model::operation::work::limits::MAX_NAME;
-use crate::model::text::{shown_apart, shown_json};
-
-/// How long the calls for a hint can delay a command.
-const HINT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The commands for work queues.
 #[derive(Subcommand, Debug)]
@@ -85,7 +52,7 @@ pub(crate) enum QueuesCommand {
     Work(work::WorkArguments),
 
     /// List the queues, how many jobs they hold, and how fast they move
-    Queues(tables::QueuesArguments),
+    Queues(list::QueuesArguments),
 
     /// List the tasks, and which of them have become slow or fail
     Tasks(tasks::TasksArguments),
@@ -182,7 +149,7 @@ pub(crate) async fn run(command: QueuesCommand) -> io::Result<Exit> {
             interruptible(subscriptions::list(arguments)).await
         }
         QueuesCommand::Work(arguments) => work::run(arguments).await,
-        QueuesCommand::Queues(arguments) => tables::queues(arguments).await,
+        QueuesCommand::Queues(arguments) => list::queues(arguments).await,
         QueuesCommand::Tasks(arguments) => interruptible(tasks::run(arguments)).await,
         QueuesCommand::Workers(arguments) => interruptible(workers::run(arguments)).await,
         QueuesCommand::Peek(arguments) => interruptible(peek::run(arguments)).await,
@@ -209,107 +176,4 @@ pub(crate) async fn run(command: QueuesCommand) -> io::Result<Exit> {
         QueuesCommand::Release(arguments) => interruptible(leases::release(arguments)).await,
         QueuesCommand::Guard => work::guard::run().await,
     }
-}
-
-/// Runs calls until a signal comes.
-async fn interruptible(calls: impl Future<Output = io::Result<Exit>>) -> io::Result<Exit> {
-    until_signal(Box::pin(calls)).await
-}
-
-async fn until_signal(
-    calls: Pin<Box<dyn Future<Output = io::Result<Exit>> + '_>>,
-) -> io::Result<Exit> {
-    let mut signals = Signals::new()?;
-    tokio::select! {
-        result = calls => result,
-        _ = signals.next() => {
-            tell("interrupted: the last call may have been executed");
-            Ok(Exit::Unknown)
-        }
-    }
-}
-
-/// The client that makes a command's calls, and the output format.
-#[derive(Clone)]
-struct Caller {
-    client: Client,
-    json: bool,
-}
-
-impl Caller {
-    fn new(connection: &ConnectionArguments, output: OutputArguments) -> Self {
-        Self { client: client(connection, output.json), json: output.json }
-    }
-
-    /// Tells why a call failed; gives the exit code.
-    fn failed(&self, what: &str, error: &CallError) -> io::Result<Exit> {
-        if self.json {
-            print(&FailedRecord::new(error.failure()))?;
-        } else {
-            tell(&failed(what, error, &self.client));
-        }
-        Ok(Exit::of_failure(error.failure()))
-    }
-
-    /// Tells a person what the command leaves out.
-    fn hint(&self, text: &str) {
-        if !self.json {
-            tell(text);
-        }
-    }
-
-    /// Prints `text`, or the record for machines.
-    fn done(&self, text: &str, record: &impl Serialize) -> io::Result<Exit> {
-        if self.json {
-            print(record)?;
-        } else {
-            writeln!(io::stdout(), "{text}")?;
-        }
-        Ok(Exit::Ok)
-    }
-}
-
-/// A client that tells a person at once if no replica can be reached.
-fn client(connection: &ConnectionArguments, json: bool) -> Client {
-    let client = connection.client();
-    if json {
-        return client;
-    }
-    let same = client.clone();
-    client.on_unreached(move |why| tell(&still_trying(why, &same)))
-}
-
-/// What went wrong with a call, in words.
-fn failed(what: &str, error: &CallError, client: &Client) -> String {
-    let unknown = "unknown: it may have been executed; running it again does no harm";
-    explain(what, error.message(), unknown, error.failure(), error.location(), client)
-}
-
-/// Prints a record as a line of JSON.
-fn print(record: &impl Serialize) -> io::Result<()> {
-    let line = shown_json(serde_json::to_string(record)?);
-    writeln!(io::stdout(), "{line}")
-}
-
-/// Prints a message for people. A failed write does not affect the calls.
-fn tell(text: &str) {
-    writeln!(io::stderr(), "{text}").unwrap_or_default();
-}
-
-/// Reads a queue's name.
-fn queue_name(text: &str) -> Result<String, String> {
-    if (1..=MAX_NAME).contains(&text.len()) {
-        return Ok(text.to_owned());
-    }
-    Err(format!("a queue's name has 1 to {MAX_NAME} bytes"))
-}
-
-/// A number of jobs, in words.
-fn jobs(count: u64) -> String {
-    if count == 1 { "1 job".to_owned() } else { format!("{count} jobs") }
-}
-
-/// A queue's name in a sentence.
-fn named(queue: &str) -> String {
-    shown_apart(queue)
 }

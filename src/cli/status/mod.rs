@@ -22,7 +22,7 @@ use self::pauses::Pauses;
 use super::exit::Exit;
 use super::flags::credentials::CredentialArguments;
 use super::output::screen::wrapped;
-use super::queues::keeps_failing;
+use super::queues::lookup::motion::keeps_failing;
 use crate::client::{Client, ClientOptions, Credentials, Endpoint, Failure, FailureCause, Link};
 use crate::model::text::{shown, shown_json};
 use crate::net::proto::StatusResponse;

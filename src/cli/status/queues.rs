@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::cli::output::paste::quoted_visibly;
-use crate::cli::queues::keeps_failing;
+use crate::cli::queues::lookup::motion::keeps_failing;
 use crate::client::Client;
 use crate::model::text::shown_apart;
 use crate::net::proto::{ListQueueStatusesRequest, QueueStatus, Stall};

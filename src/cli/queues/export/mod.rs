@@ -5,6 +5,7 @@ mod order;
 mod output;
 mod purged;
 mod removal;
+mod stop;
 
 use std::io::{self, IsTerminal as _};
 use std::path::{Path, PathBuf};
@@ -16,19 +17,23 @@ use self::backup::Backup;
 use self::output::Output;
 use self::purged::Purged;
 use self::removal::Removal;
-use super::filter::{FilterArguments, Simple, past};
-use super::json::since_1970;
-use super::letters::Places;
-use super::tasks::hint_at_events;
-use super::{Caller, interruptible, named, names, owners, queue_name, tell};
+use self::stop::Stop;
 use crate::cli::backup::whole_file::WholeFile;
 use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
 use crate::cli::output::paste::quoted_visibly;
 use crate::cli::output::progress::Progress;
 use crate::cli::output::utc::utc;
+use crate::cli::queues::common::caller::{Caller, interruptible};
+use crate::cli::queues::common::json::since_1970;
+use crate::cli::queues::common::output::{named, tell};
+use crate::cli::queues::flags::filter::{FilterArguments, Simple, past};
+use crate::cli::queues::flags::queue::queue_name;
+use crate::cli::queues::lookup::names;
+use crate::cli::queues::lookup::subscriptions::hint_at_events;
+use crate::cli::queues::select::letters::Places;
+use crate::cli::queues::select::owners;
 use crate::client::{CallError, Filter, ItemState};
-use crate::core::storage;
 use crate::net::proto::{self, FindItemsRequest};
 use crate::server::api::offline;
 
@@ -84,32 +89,6 @@ pub(crate) struct ExportArguments {
     connection: ConnectionArguments,
     #[command(flatten)]
     filter: FilterArguments,
-}
-
-/// Why an export is not complete.
-enum Stop {
-    Call(CallError),
-    Output(io::Error),
-    Because(Exit, String),
-}
-
-impl From<CallError> for Stop {
-    fn from(error: CallError) -> Self {
-        Self::Call(error)
-    }
-}
-
-impl From<io::Error> for Stop {
-    fn from(error: io::Error) -> Self {
-        Self::Output(error)
-    }
-}
-
-impl From<storage::Error> for Stop {
-    fn from(error: storage::Error) -> Self {
-        let is_damaged = matches!(error, storage::Error::Damaged { .. });
-        Self::Because(if is_damaged { Exit::Damaged } else { Exit::Unreachable }, error.to_string())
-    }
 }
 
 /// Runs `export`.

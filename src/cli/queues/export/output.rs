@@ -6,8 +6,9 @@ use std::io::{self, BufWriter, Write};
 use serde::Serialize;
 
 use super::order::Held;
-use crate::cli::queues::json::{ItemRecord, since_1970};
-use crate::cli::queues::{flows, jobs, named, tell};
+use crate::cli::queues::common::json::{ItemRecord, since_1970};
+use crate::cli::queues::common::output::{jobs, named, tell};
+use crate::cli::queues::select::flows;
 use crate::client::Job;
 use crate::model::text::shown_json;
 use crate::net::proto::{self, item::State};

@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, HashMap};
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
-use super::Stop;
+use super::stop::Stop;
 use crate::cli::exit::Exit;
 use crate::cli::output::progress::Progress;
 use crate::cli::output::utc::utc;
-use crate::cli::queues::events::merge::{Merged, merge};
-use crate::cli::queues::jobs;
-use crate::cli::queues::timeline::deletions;
+use crate::cli::queues::common::output::jobs;
+use crate::cli::queues::lookup::actions::deletions;
+use crate::cli::queues::lookup::merge::{Merged, merge};
 use crate::client::Client;
 use crate::core::storage::BackupHeader;
 use crate::model::operation::work::QueueSummary;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::cli::output::progress::Progress;
-use crate::cli::queues::{jobs, tell};
+use crate::cli::queues::common::output::{jobs, tell};
 use crate::client::{CallError, Client, Filter, ItemState};
 use crate::model::operation::work::limits::EXPORT_MARK;
 use crate::net::proto::change_items_request::Action;

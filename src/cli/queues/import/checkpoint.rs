@@ -9,10 +9,10 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use twox_hash::XxHash3_64;
 
-use super::Stop;
 use super::entry::Entry;
 use super::origins::Origins;
-use crate::cli::queues::named;
+use super::stop::Stop;
+use crate::cli::queues::common::output::named;
 use crate::client::{Change, Client, Commit, Filter, NewJob, QueueUpdate, ReceiveOptions, Release};
 use crate::model::operation::work::limits::MAX_NAME;
 

@@ -5,18 +5,20 @@ use std::time::{Duration, SystemTime};
 use prost::Message as _;
 use tokio::time::timeout;
 
+use super::arguments::{Events, FlowJobs, ImportArguments};
 use super::checkpoint::{Mark, Position, Store};
 use super::entry::{Entry, Skip};
 use super::input::Input;
 use super::origins::Origins;
 use super::report::Report;
+use super::stop::Stop;
 use super::topics::Refused;
 use super::versions::{Versions, key_hash};
-use super::{Events, FlowJobs, ImportArguments, Stop};
 use crate::cli::output::progress::Progress;
 use crate::cli::output::utc::utc;
-use crate::cli::queues::json::since_1970;
-use crate::cli::queues::{Caller, jobs};
+use crate::cli::queues::common::caller::Caller;
+use crate::cli::queues::common::json::since_1970;
+use crate::cli::queues::common::output::jobs;
 use crate::client::{Commit, NewJob};
 use crate::model::operation::work::limits::{MAX_BODY, MAX_ITEMS, MAX_NAMES};
 

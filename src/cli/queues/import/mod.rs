@@ -2,6 +2,7 @@
 //!
 //! Bytes pass through `encoding`, `objects` and `entry` on the thread of `input`. `importer` commits them with a `checkpoint`.
 
+mod arguments;
 mod checkpoint;
 mod encoding;
 mod entry;
@@ -10,6 +11,7 @@ mod input;
 mod objects;
 mod origins;
 mod report;
+mod stop;
 mod task;
 #[cfg(test)]
 mod tests;
@@ -18,120 +20,22 @@ mod versions;
 
 use std::fs::File;
 use std::io::{self, IsTerminal as _};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use clap::{Args, ValueEnum};
 use serde_json::json;
 
+pub(super) use self::arguments::ImportArguments;
 use self::importer::Importer;
 use self::input::Input;
 use self::objects::BadLine;
-use super::json::FailedRecord;
-use super::{Caller, named, print, queue_name, tell};
+use self::stop::Stop;
 use crate::cli::call::explain;
 use crate::cli::exit::Exit;
-use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
 use crate::cli::output::progress::Progress;
+use crate::cli::queues::common::caller::Caller;
+use crate::cli::queues::common::json::FailedRecord;
+use crate::cli::queues::common::output::{named, print, tell};
 use crate::cli::stop::signals::Signals;
-use crate::client::CallError;
-
-/// The arguments of `import`.
-#[derive(Args, Debug)]
-#[command(after_help = "\
-Reads what `ftqueue export` prints, or objects that you write. Each needs body or body_base64. It can have headers, task, group, \
-key, key_scope, replace, priority, delay or due_time, and ttl, expire_time or max_age. Dead jobs and dead letters are left out.
-
-If an import stops, run it again with the same input within 30 days. It continues where it stopped, and doubles no job.
-
-Examples:
-  ftqueue import mail mail.jsonl
-  jq 'select(.group == \"customer-42\")' hooks.jsonl | ftqueue import hooks
-  echo '{\"body\": \"hello\", \"delay\": \"5m\"}' | ftqueue import mail")]
-pub(crate) struct ImportArguments {
-    /// The queue that gets the jobs. It is created if needed
-    #[arg(value_name = "NAME", value_parser = queue_name)]
-    queue: String,
-
-    /// The file with the jobs [default: standard input]
-    #[arg(value_name = "FILE")]
-    file: Option<PathBuf>,
-
-    /// Import only the dead jobs and dead letters, as new jobs that run
-    #[arg(long, default_value_if("failed", "true", "true"))]
-    dead: bool,
-
-    /// Like --dead, but skip the jobs that were cancelled or have expired
-    #[arg(long)]
-    failed: bool,
-
-    /// What to do with failure handlers, and with jobs that have a parent, children, a checkpoint, a wait or signals. An import cannot restore those [default: stop]
-    #[arg(long, value_name = "HOW")]
-    flow_jobs: Option<FlowJobs>,
-
-    /// What to do with events if you lack the permission publish on their topic
-    #[arg(long, value_name = "HOW", default_value = "stop")]
-    events: Events,
-
-    /// Import all of the input, even if an earlier import has sent its jobs
-    #[arg(long)]
-    restart: bool,
-
-    /// Also import exported jobs whose ids lie among those of an earlier import
-    #[arg(long)]
-    allow_overlap: bool,
-
-    /// The queue that records how far the import has come. It needs the permissions push, work, read and manage [default: ftqueue.imports.NAME]
-    #[arg(long, value_name = "QUEUE", value_parser = queue_name)]
-    checkpoint: Option<String>,
-
-    /// Keep no such record. An import that stops then cannot continue
-    #[arg(long, conflicts_with_all = ["checkpoint", "restart"])]
-    no_checkpoint: bool,
-
-    #[command(flatten)]
-    connection: ConnectionArguments,
-    #[command(flatten)]
-    output: OutputArguments,
-}
-
-#[derive(ValueEnum, Clone, Copy, PartialEq, Eq, Debug)]
-enum FlowJobs {
-    /// Skip them
-    Skip,
-    /// Skip children and failure handlers. The others run from the top, and start new children
-    Rerun,
-    /// Import all as ordinary jobs
-    Detach,
-}
-
-#[derive(ValueEnum, Clone, Copy, PartialEq, Eq, Debug)]
-enum Events {
-    /// Stop before the first
-    Stop,
-    /// Skip them
-    Skip,
-    /// Import them as ordinary jobs
-    Detach,
-}
-
-/// Why an import ends before its input does.
-enum Stop {
-    Line(BadLine),
-    Call(CallError),
-    /// The checkpoint does not allow it.
-    Refused(String),
-    /// The job in this line belongs to a flow.
-    Flow(u64),
-    /// The job in this line is an event without a task, and its topic was refused.
-    Event(u64),
-    Interrupted,
-}
-
-impl From<CallError> for Stop {
-    fn from(error: CallError) -> Self {
-        Self::Call(error)
-    }
-}
 
 /// Runs `import`.
 pub(super) async fn run(arguments: ImportArguments) -> io::Result<Exit> {
@@ -178,11 +82,6 @@ impl ImportArguments {
             None => input::spawn(progress.reader(io::stdin())),
         };
         Ok((input, progress))
-    }
-
-    fn checkpoint_queue(&self) -> Option<String> {
-        let usual = || checkpoint::queue_for(&self.queue);
-        (!self.no_checkpoint).then(|| self.checkpoint.clone().unwrap_or_else(usual))
     }
 
     /// Tells why, and what to do next. The exit code does not depend on whether that can be written.

@@ -6,7 +6,8 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::entry::{Entry, Skip};
-use crate::cli::queues::{Caller, jobs, named, print, tell};
+use crate::cli::queues::common::caller::Caller;
+use crate::cli::queues::common::output::{jobs, named, print, tell};
 use crate::model::text::shown_apart;
 
 /// Counts of jobs.

@@ -6,8 +6,9 @@ use tokio::sync::Notify;
 use tokio::time::timeout;
 
 use crate::cli::output::paste::quoted_visibly;
-use crate::cli::queues::options::format_length;
-use crate::cli::queues::{named, names, tell};
+use crate::cli::queues::common::output::{named, tell};
+use crate::cli::queues::flags::options::format_length;
+use crate::cli::queues::lookup::names;
 use crate::client::Client;
 use crate::net::proto::ListQueueStatusesRequest;
 

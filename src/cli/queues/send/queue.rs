@@ -7,10 +7,12 @@ use clap::Args;
 use serde_json::json;
 use tokio::time::timeout;
 
-use super::{Input, Target, mistakes};
+use super::mistakes;
+use super::sending::{self, Input, Target};
 use crate::cli::exit::Exit;
-use crate::cli::queues::key::holders;
-use crate::cli::queues::{jobs, named, print, queue_name, tell};
+use crate::cli::queues::common::output::{jobs, named, print, tell};
+use crate::cli::queues::flags::queue::queue_name;
+use crate::cli::queues::lookup::keys::holders;
 use crate::client::{Client, NamedPush, NewJob, push_request};
 use crate::model::text::shown_apart;
 use crate::net::proto::PushResponse;
@@ -51,7 +53,7 @@ pub(crate) struct SendArguments {
 
 /// Runs `send`.
 pub(in crate::cli::queues) async fn run(arguments: SendArguments) -> io::Result<Exit> {
-    super::run(
+    sending::run(
         &arguments.input,
         Queue { name: arguments.queue, was_missing: false, was_skipped: false },
     )

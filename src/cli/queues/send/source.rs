@@ -12,7 +12,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::lines::Lines;
 use super::tally::Tally;
-use crate::cli::queues::tell;
+use crate::cli::queues::common::output::tell;
 use crate::client::NewJob;
 use crate::model::operation::work::limits::{MAX_BODY, MAX_ITEMS};
 

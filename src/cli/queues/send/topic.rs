@@ -5,11 +5,11 @@ use std::io::{self, Write as _};
 use clap::Args;
 use serde_json::json;
 
-use super::{Input, Target};
+use super::sending::{self, Input, Target};
 use crate::cli::exit::Exit;
 use crate::cli::output::paste::quoted_visibly;
-use crate::cli::queues::subscriptions::topic_name;
-use crate::cli::queues::{jobs, print, tell};
+use crate::cli::queues::common::output::{jobs, print, tell};
+use crate::cli::queues::flags::queue::topic_name;
 use crate::client::{Client, Failure, NewJob, publish_request};
 use crate::model::text::shown_apart;
 use crate::net::proto::{PublishRequest, PublishResponse};
@@ -43,7 +43,7 @@ pub(crate) struct PublishArguments {
 /// Runs `publish`.
 pub(in crate::cli::queues) async fn run(arguments: PublishArguments) -> io::Result<Exit> {
     let PublishArguments { topic: name, batch, input } = arguments;
-    super::run(&input, Topic { name, batch, ..Topic::default() }).await
+    sending::run(&input, Topic { name, batch, ..Topic::default() }).await
 }
 
 #[derive(Default)]

@@ -6,8 +6,8 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 
 use crate::cli::flags::arguments::{ConnectionArguments, duration, positive_duration};
-use crate::cli::queues::options::short_text;
-use crate::cli::queues::queue_name;
+use crate::cli::queues::flags::options::short_text;
+use crate::cli::queues::flags::queue::queue_name;
 
 /// The arguments of `work`.
 #[derive(Args, Debug)]

@@ -4,7 +4,8 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::{Blocked, Cause};
-use crate::cli::queues::schedule::{AT_ONCE, all, is_overdue};
+use crate::cli::queues::common::caller::AT_ONCE;
+use crate::cli::queues::lookup::schedules::{all, is_overdue};
 use crate::cli::status::TIMEOUT;
 use crate::client::{Client, Job, Schedule, Target};
 use crate::net::proto::{QueueStatus, StatusResponse};

@@ -1,0 +1,6 @@
+//! What every command for work queues can use.
+
+pub(crate) mod caller;
+pub(super) mod consent;
+pub(super) mod json;
+pub(super) mod output;
