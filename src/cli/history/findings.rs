@@ -55,12 +55,11 @@ pub struct Findings {
     kept: Vec<Finding>,
     /// How many calls were skipped, wholly or in part, because the history does not determine their correct answer.
     pub unchecked: usize,
-    /// The queues whose calls were left out, because they use what the check does not know. In the order of their names.
-    pub unjudged: Vec<String>,
 }
 
 impl Findings {
-    pub(super) fn add(&mut self, class: Class, calls: Vec<usize>, what: String) {
+    /// Counts a finding, and keeps it if it is among the first of its class.
+    pub fn add(&mut self, class: Class, calls: Vec<usize>, what: String) {
         let count = &mut self.counts[class as usize];
         *count += 1;
         if *count <= KEPT {
@@ -69,7 +68,7 @@ impl Findings {
     }
 
     /// Gives the calls other names.
-    pub(super) fn rename(&mut self, name: impl Fn(usize) -> usize) {
+    pub fn rename(&mut self, name: impl Fn(usize) -> usize) {
         for finding in &mut self.kept {
             finding.calls.iter_mut().for_each(|call| *call = name(*call));
         }

@@ -1,34 +1,28 @@
 //! Histories: what callers asked and were answered, and whether a correct service can have answered so.
 //!
 //! ```text
-//! file      reads a history of both services, and makes all checks
 //! record    a call as a line of a file: the one form that `bench --history` writes and `check-history` reads
 //! witness   replays the calls in the order of their sequences: exact, and trusts the sequences
 //! patterns  looks for what no order at all can explain: trusts no sequence
-//! work      the calls of `Queues`; `work_check` checks them by their sequences, leases and times
 //! order     the order of all calls, which no two share
 //! tries     makes one call of the tries of one request, for all checks
 //! ```
 //!
 //! docs/reference/histories.md says what each check promises.
 
-mod file;
 mod findings;
 mod order;
 mod patterns;
 mod record;
 mod tries;
 mod witness;
-pub mod work;
-mod work_check;
 
-pub(crate) use file::Outcomes;
-pub use file::{Checks, History};
 pub use findings::{Class, Finding, Findings};
-pub use patterns::patterns;
-pub(crate) use record::{Arguments, ErrorRecord, Record, ResultRecord, op_name};
-pub use tries::Tries;
-pub use witness::witness;
+pub use order::{Others, Placed};
+pub use patterns::{patterns, patterns_beside};
+pub(crate) use record::{Arguments, ErrorRecord, Record, ResultRecord, op_name, read};
+pub use tries::{Tried, Tries};
+pub use witness::{witness, witness_beside};
 
 use crate::model::operation::{Answer, IntegerOp, Rejection};
 
@@ -66,7 +60,7 @@ pub enum Outcome<R = Result<Answer, Rejection>> {
 impl<A, R> Call<A, R> {
     /// The end of the call, for comparisons. If it is not known, it is later than everything: a call that is not known to be
     /// executed may be executed at any later time.
-    fn ended(&self) -> u64 {
+    pub fn ended(&self) -> u64 {
         match self.outcome {
             Outcome::Unknown => u64::MAX,
             _ => self.returned.unwrap_or(u64::MAX),
@@ -74,14 +68,14 @@ impl<A, R> Call<A, R> {
     }
 
     /// Whether its outcome is unknown.
-    fn is_unknown(&self) -> bool {
+    pub fn is_unknown(&self) -> bool {
         matches!(self.outcome, Outcome::Unknown)
     }
 }
 
 impl Call {
     /// The answer, if the call is known to be executed and was not rejected.
-    fn answer(&self) -> Option<Answer> {
+    pub fn answer(&self) -> Option<Answer> {
         match self.outcome {
             Outcome::Executed { result: Ok(answer), .. } => Some(answer),
             _ => None,

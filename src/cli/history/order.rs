@@ -1,70 +1,59 @@
-//! The calls of both services in one order. Each position belongs to one call, and none contradicts real time.
+//! The calls in one order. Each position belongs to one call, and none contradicts real time.
 
-use super::tries::Tried;
-use super::work::{self, Shared};
+use std::collections::HashSet;
+
 use super::{Call, Class, Findings, Outcome};
-use crate::model::operation::{Answer, IntegerOp, Rejection};
+use crate::model::operation::{IntegerOp, QueueId};
 
-/// A history of both services, in which no two calls are tries of one name.
-pub(super) struct Both<'a> {
-    pub(super) calls: Tried<'a, IntegerOp, Result<Answer, Rejection>>,
-    pub(super) work: Tried<'a, work::Asked, work::Told>,
-    pub(super) shared: Shared,
+/// What the calls of `Queues` mean for a history: they share its order, and can use its queues. Only tests record such calls.
+#[derive(Default)]
+pub struct Others {
+    /// Those that were executed. Their indexes come after those of the history.
+    pub executed: Vec<Placed>,
+    /// The start times of those that can fill a gap in the order.
+    pub begun: Vec<u64>,
+    /// Whether some can have taken any number of positions: those that wait.
+    pub waits: bool,
+    /// Whether they can have made queues.
+    pub makes_queues: bool,
+    /// The labels of the queues that they use.
+    pub labels: HashSet<i64>,
+    /// The ids of the queues that they can use.
+    pub queues: HashSet<QueueId>,
 }
 
 /// A call that was executed.
 #[derive(Clone, Copy)]
-pub(super) struct Placed {
-    pub(super) sequence: u64,
-    /// Which call: first come those of `FTQueue`, then those of `Queues`.
-    pub(super) index: usize,
-    pub(super) invoked: u64,
-    pub(super) ended: u64,
+pub struct Placed {
+    /// Its position in the order.
+    pub sequence: u64,
+    /// Which call.
+    pub index: usize,
+    /// When it began.
+    pub invoked: u64,
+    /// When it ended.
+    pub ended: u64,
     /// Whether it changes nothing.
-    pub(super) reads: bool,
+    pub reads: bool,
 }
 
 impl Placed {
-    fn of<A, R>(index: usize, call: &Call<A, R>, reads: bool) -> Option<Self> {
+    /// None unless the call is known to be executed.
+    pub fn of<A, R>(index: usize, call: &Call<A, R>, reads: bool) -> Option<Self> {
         let Outcome::Executed { sequence, .. } = call.outcome else {
             return None;
         };
         Some(Self { sequence, index, invoked: call.invoked, ended: call.ended(), reads })
     }
-}
 
-impl<'a> Both<'a> {
-    pub(super) fn of(calls: &'a [Call], work: &'a [work::Call]) -> Self {
-        let shared = Shared::of(calls, work);
-        Self { calls: Tried::of(calls), work: Tried::of(work), shared }
-    }
-
-    /// All executed calls, in order. If two calls have the same sequence, only the first is included.
-    pub(super) fn order(&self) -> Vec<Placed> {
-        let mut order = self.executed();
-        order.dedup_by_key(|placed| placed.sequence);
-        order
-    }
-
-    fn executed(&self) -> Vec<Placed> {
-        let calls = self.calls.calls.iter().enumerate().filter_map(|(index, call)| {
+    /// The executed calls and the `others` in one order. If two have the same sequence, that is a finding, and the first counts.
+    pub fn in_order(calls: &[Call], others: &[Self], findings: &mut Findings) -> Vec<Self> {
+        let executed = calls.iter().enumerate().filter_map(|(index, call)| {
             let reads = matches!(call.action, IntegerOp::Top { .. } | IntegerOp::Size { .. });
-            Placed::of(index, call, reads)
+            Self::of(index, call, reads)
         });
-        let first = self.calls.calls.len();
-        let work = self.work.calls.iter().enumerate().filter_map(|(index, call)| {
-            let reads =
-                matches!(call.action, work::Asked::ListQueues | work::Asked::ListItems { .. });
-            Placed::of(first + index, call, reads)
-        });
-        let mut executed: Vec<Placed> = calls.chain(work).collect();
-        executed.sort_unstable_by_key(|placed| (placed.sequence, placed.index));
-        executed
-    }
-
-    /// The order, and what is wrong with it by itself.
-    pub(super) fn check_order(&self, findings: &mut Findings) -> Vec<Placed> {
-        let mut order = self.executed();
+        let mut order: Vec<Self> = executed.chain(others.iter().copied()).collect();
+        order.sort_unstable_by_key(|placed| (placed.sequence, placed.index));
         for pair in order.windows(2).filter(|pair| pair[0].sequence == pair[1].sequence) {
             let what = format!("two calls have sequence {}", pair[0].sequence);
             findings.add(Class::Duplicated, vec![pair[0].index, pair[1].index], what);
@@ -72,26 +61,6 @@ impl<'a> Both<'a> {
         order.dedup_by_key(|placed| placed.sequence);
         check_real_time(&order, findings);
         order
-    }
-
-    /// The start times of what can fill a gap in the order: calls of unknown outcome, and retries.
-    pub(super) fn begun(&self) -> Vec<u64> {
-        let mut begun = self.calls.idle.clone();
-        begun.extend(&self.work.idle);
-        let unknown = self.calls.calls.iter().filter(|call| call.is_unknown());
-        begun.extend(unknown.map(|call| call.invoked));
-        let unknown = self.work.calls.iter().filter(|call| call.is_unknown());
-        begun.extend(unknown.map(|call| call.invoked));
-        begun
-    }
-
-    /// Names the calls as the history does: first those of `FTQueue`, then those of `Queues`.
-    pub(super) fn name(&self, findings: &mut Findings) {
-        let first = self.calls.calls.len();
-        findings.rename(|index| match index.checked_sub(first) {
-            None => self.calls.origin(index),
-            Some(index) => self.calls.count + self.work.origin(index),
-        });
     }
 }
 

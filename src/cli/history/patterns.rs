@@ -8,7 +8,8 @@
 
 use std::collections::BTreeMap;
 
-use super::order::Both;
+use super::order::Others;
+use super::tries::Tried;
 use super::{Call, Class, Findings};
 use crate::model::operation::{Answer, IntegerOp, QueueId};
 
@@ -47,15 +48,15 @@ impl Default for QueueCalls {
 
 /// Checks a history that has all calls of its queues, from each queue's making on.
 pub fn patterns(calls: &[Call]) -> Findings {
-    of_both(&Both::of(calls, &[]))
+    patterns_beside(calls, &Others::default())
 }
 
 /// The same; queues that calls of `Queues` use too are left out.
-pub(super) fn of_both(both: &Both<'_>) -> Findings {
-    let mut findings = Findings::default();
-    let calls = &*both.calls.calls;
+pub fn patterns_beside(calls: &[Call], others: &Others) -> Findings {
+    let (tried, mut findings) = (Tried::of(calls), Findings::default());
+    let calls = &*tried.calls;
     for (id, queue) in queues(calls) {
-        if queue.repeated || both.shared.has(id) {
+        if queue.repeated || others.queues.contains(&id) {
             findings.unchecked += queue.pops.len() + queue.tops.len() + queue.empties.len();
             continue;
         }
@@ -65,7 +66,7 @@ pub(super) fn of_both(both: &Both<'_>) -> Findings {
         check.order(&mut findings);
         check.emptiness(&mut findings);
     }
-    both.name(&mut findings);
+    findings.rename(|index| tried.origin(index));
     findings
 }
 

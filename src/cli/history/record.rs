@@ -1,6 +1,7 @@
 //! A call as a line of JSON: the form that `bench --history` writes and `check-history` reads.
 
 use std::borrow::Cow;
+use std::io::{self, BufRead};
 
 use serde::{Deserialize, Serialize};
 
@@ -133,12 +134,31 @@ impl From<Answer> for ResultRecord {
     }
 }
 
+/// Reads a history: a record a line, after any byte order mark.
+///
+/// # Errors
+/// The number of the first line that cannot be read, and why.
+pub(crate) fn read(lines: impl BufRead) -> Result<Vec<Call>, String> {
+    let call = |line: String| {
+        let record = serde_json::from_str::<Record<'_>>(line.trim_start_matches('\u{feff}'));
+        record.map_err(|error| error.to_string()).and_then(|it| it.call()).map_err(|why| {
+            let only = "only the seven calls of integer queues can be checked, not those of Queues";
+            if line.contains("\"Queues/") { only.to_owned() } else { why }
+        })
+    };
+    let numbered = |(line, number): (io::Result<_>, usize)| {
+        let read = line.map_err(|error| error.to_string()).and_then(call);
+        read.map_err(|why| format!("line {number}: {why}"))
+    };
+    lines.lines().zip(1..).map(numbered).collect()
+}
+
 impl Record<'_> {
     /// The call.
     ///
     /// # Errors
     /// What is wrong with it.
-    pub(super) fn call(&self) -> Result<Call, String> {
+    fn call(&self) -> Result<Call, String> {
         let action = self.action()?;
         let outcome = match (&self.result, &self.error) {
             (Some(result), None) => Outcome::Executed {
@@ -209,11 +229,11 @@ impl Record<'_> {
 ///
 /// # Errors
 /// Says which fields are invalid.
-pub(super) fn tries_of<R>(
+fn tries_of(
     (invoked, returned): (u64, Option<u64>),
     count: u64,
     duplicate: bool,
-    outcome: &Outcome<R>,
+    outcome: &Outcome,
 ) -> Result<Tries, String> {
     let is_executed = matches!(outcome, Outcome::Executed { .. });
     if returned.is_some_and(|returned| returned < invoked) {
@@ -254,10 +274,15 @@ fn answer(action: IntegerOp, result: ResultRecord) -> Result<Answer, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::history::History;
 
     fn read(lines: &str) -> Result<Vec<Call>, String> {
-        History::read(lines.as_bytes()).map(|history| history.calls)
+        super::read(lines.as_bytes())
+    }
+
+    #[test]
+    fn a_call_of_queues_is_refused_with_the_cause() {
+        let line = r#"{"client":1,"op":"Queues/Ack","arguments":{"leases":["7"]},"invoked_ns":5}"#;
+        assert!(read(line).unwrap_err().starts_with("line 1: only the seven calls"));
     }
 
     fn one(line: &str) -> Result<Call, String> {

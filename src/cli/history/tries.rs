@@ -21,12 +21,11 @@ impl Tries {
 }
 
 /// A history in which no two calls are tries of one name.
-pub(super) struct Tried<'a, A: Clone, R: Clone> {
-    pub(super) calls: Cow<'a, [Call<A, R>]>,
+pub struct Tried<'a, A: Clone, R: Clone> {
+    /// The calls, with the tries of each name merged.
+    pub calls: Cow<'a, [Call<A, R>]>,
     /// The start time of each try that may have a position at which nothing happened.
-    pub(super) idle: Vec<u64>,
-    /// How many calls the history has.
-    pub(super) count: usize,
+    idle: Vec<u64>,
     /// Which call of the history each is.
     origins: Option<Vec<usize>>,
 }
@@ -34,10 +33,9 @@ pub(super) struct Tried<'a, A: Clone, R: Clone> {
 impl<'a, A: Clone + PartialEq, R: Clone + PartialEq> Tried<'a, A, R> {
     /// Merges an executed call with the duplicates that report the same answer. Calls that disagree stay separate, for the
     /// checks to find.
-    pub(super) fn of(calls: &'a [Call<A, R>]) -> Self {
-        let count = calls.len();
+    pub fn of(calls: &'a [Call<A, R>]) -> Self {
         if calls.iter().all(|call| call.tries == Tries::ONE) {
-            return Self { calls: Cow::Borrowed(calls), idle: Vec::new(), count, origins: None };
+            return Self { calls: Cow::Borrowed(calls), idle: Vec::new(), origins: None };
         }
         let mut by_sequence: BTreeMap<u64, Vec<usize>> = BTreeMap::new();
         for (index, call) in calls.iter().enumerate() {
@@ -45,8 +43,7 @@ impl<'a, A: Clone + PartialEq, R: Clone + PartialEq> Tried<'a, A, R> {
                 by_sequence.entry(sequence).or_default().push(index);
             }
         }
-        let mut tried =
-            Self { calls: Cow::Owned(Vec::new()), idle: Vec::new(), count, origins: None };
+        let mut tried = Self { calls: Cow::Owned(Vec::new()), idle: Vec::new(), origins: None };
         let mut origins = Vec::new();
         for (index, call) in calls.iter().enumerate() {
             let mut call = call.clone();
@@ -72,9 +69,15 @@ impl<'a, A: Clone + PartialEq, R: Clone + PartialEq> Tried<'a, A, R> {
         tried
     }
 
-    /// Which call of the history one of these is.
-    pub(super) fn origin(&self, index: usize) -> usize {
-        self.origins.as_ref().map_or(index, |origins| origins[index])
+    /// Which call of the history one of these is. An index beyond them stays as it is.
+    pub fn origin(&self, index: usize) -> usize {
+        self.origins.as_ref().and_then(|origins| origins.get(index).copied()).unwrap_or(index)
+    }
+
+    /// The start times of what can fill a gap in the order: calls of unknown outcome, and retries.
+    pub fn begun(&self) -> impl Iterator<Item = u64> {
+        let unknown = self.calls.iter().filter(|call| call.is_unknown());
+        unknown.map(|call| call.invoked).chain(self.idle.iter().copied())
     }
 }
 

@@ -3,16 +3,14 @@
 use std::fs::File;
 use std::io::{self, BufReader, Write as _};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use clap::Args;
 use serde::Serialize;
 
 use crate::cli::complain;
 use crate::cli::exit::Exit;
-use crate::cli::flags::arguments::{duration, is_stream};
-use crate::cli::history::{Checks, Class, Findings, History, Outcomes};
-use crate::model::text::shown;
+use crate::cli::flags::arguments::is_stream;
+use crate::cli::history::{Call, Class, Findings, Outcome, patterns, read, witness};
 
 /// The arguments of `check-history`.
 #[derive(Args, Debug)]
@@ -20,8 +18,8 @@ use crate::model::text::shown;
 Two checks are made. The witness check replays the calls in the order of their sequences and \
 compares every response, and the order with real time. The pattern check trusts no sequence: it looks \
 for items that nobody pushed, that came twice or in the wrong order, and for queues that cannot have \
-been empty; it needs items that are distinct within their queue. If the file has calls of work \
-queues, a third check follows each job from its push through its leases to its end.
+been empty; it needs items that are distinct within their queue. Only the seven calls of integer queues \
+can be checked.
 
 Exits with 0 only if nothing is lost, duplicated, unexpected, reordered or stale. docs/reference/histories.md has \
 the form of the file and what each word means.
@@ -37,11 +35,6 @@ pub(crate) struct CheckHistoryArguments {
     /// Others called too, and their calls are not in the file: check only sequences and real time
     #[arg(long)]
     partial: bool,
-
-    /// Find workers that waited longer than this while their queue had a ready job, such as 500ms or 2s; leave it out
-    /// if replicas failed or were stopped
-    #[arg(long, value_name = "TIME", value_parser = duration)]
-    max_wait: Option<Duration>,
 
     /// Print one JSON object
     #[arg(long)]
@@ -70,8 +63,6 @@ struct CheckVerdict<'a> {
     stale: usize,
     /// Calls that were left out.
     unchecked: usize,
-    /// Queues that use what the check does not know.
-    unjudged_queues: &'a [String],
     findings: Vec<FindingRecord<'a>>,
 }
 
@@ -95,12 +86,14 @@ pub(crate) fn run(arguments: &CheckHistoryArguments) -> io::Result<Exit> {
             return Ok(Exit::Usage);
         }
     };
-    if history.calls.is_empty() && history.work.is_empty() {
+    if history.is_empty() {
         complain(&format!("{}: no calls, so there is nothing to say", arguments.file.display()));
         return Ok(Exit::Usage);
     }
-    let timeout = arguments.max_wait.map(|most| u64::try_from(most.as_nanos()).unwrap_or(u64::MAX));
-    let checks = history.check(Checks { partial: arguments.partial, timeout });
+    let mut checks = vec![("witness", witness(&history, arguments.partial))];
+    if !arguments.partial {
+        checks.push(("patterns", patterns(&history)));
+    }
     let right = checks.iter().all(|(_, findings)| findings.is_empty());
     let verdict = Verdict::new(&history, &checks);
     let text =
@@ -109,19 +102,20 @@ pub(crate) fn run(arguments: &CheckHistoryArguments) -> io::Result<Exit> {
     Ok(if right { Exit::Ok } else { Exit::Refused })
 }
 
-fn open_and_read(file: &Path) -> Result<History, String> {
+fn open_and_read(file: &Path) -> Result<Vec<Call>, String> {
     if is_stream(file) {
-        return History::read(io::stdin().lock());
+        return read(io::stdin().lock());
     }
-    History::read(BufReader::new(File::open(file).map_err(|error| error.to_string())?))
+    read(BufReader::new(File::open(file).map_err(|error| error.to_string())?))
 }
 
 impl<'a> Verdict<'a> {
-    fn new(history: &History, checks: &'a [(&'static str, Findings)]) -> Self {
-        let Outcomes { executed, not_executed, unknown } = history.outcomes();
+    fn new(history: &[Call], checks: &'a [(&'static str, Findings)]) -> Self {
+        let count = |outcome| history.iter().filter(|call| call.outcome == outcome).count();
+        let (not_executed, unknown) = (count(Outcome::NotExecuted), count(Outcome::Unknown));
         Self {
-            calls: executed + not_executed + unknown,
-            executed,
+            calls: history.len(),
+            executed: history.len() - not_executed - unknown,
             not_executed,
             unknown,
             checks: checks.iter().map(|(name, findings)| verdict(name, findings)).collect(),
@@ -139,13 +133,6 @@ impl<'a> Verdict<'a> {
                 count => format!("; {count} calls are left out"),
             };
             lines.push(format!("{}: {findings}{left_out}", check.check));
-            if !check.unjudged_queues.is_empty() {
-                let names: Vec<_> = check.unjudged_queues.iter().map(shown).collect();
-                lines.push(format!(
-                    "  not judged, because of options of items, a policy, commits, schedules or topics: {}",
-                    names.join(", ")
-                ));
-            }
             for finding in &check.findings {
                 let places: Vec<String> = finding.lines.iter().map(usize::to_string).collect();
                 let places = match places.len() {
@@ -168,7 +155,6 @@ fn verdict<'a>(check: &'static str, findings: &'a Findings) -> CheckVerdict<'a> 
         reordered: findings.count(Class::Reordered),
         stale: findings.count(Class::Stale),
         unchecked: findings.unchecked,
-        unjudged_queues: &findings.unjudged,
         findings: findings
             .each()
             .map(|finding| FindingRecord {

@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, HashMap};
 
 use ftqueue::testing::{
     Answer, Body, Command, Entry, Executed, IntegerOp, InternalOp, Level, Member, Operation,
-    Rejection, Reply, RequestName, decode_operations, history,
+    Rejection, Reply, RequestName, decode_operations,
 };
 
 use super::flows::check_flows;
+use super::history;
 use super::ledger::Ledger;
 use super::model::Model;
 use super::promises::Promises;
@@ -181,7 +182,7 @@ fn work_history(call: &WorkCall, options: &Options) -> history::work::Call {
         Outcome::Executed(executed) => history::Outcome::Executed {
             sequence: executed.sequence,
             result: match Told::of(&call.work, &executed.result) {
-                // As in a file. The model judges conditions.
+                // The model judges conditions.
                 Told::NoQueue if call.terms.condition.is_some() => Told::Refused,
                 told => told,
             },
@@ -341,7 +342,7 @@ pub(crate) fn check_answers(
         );
     }
     table.check(calls, &named);
-    // The checks that users have.
+    // These checks see only what callers see.
     let work = work.iter().map(|call| work_history(call, options)).collect();
     let history = history::History::new(history(calls, &table), work);
     for (check, findings) in history.check(history::Checks::default()) {

@@ -3,6 +3,7 @@
 mod answers;
 mod bodies;
 mod flows;
+pub(crate) mod history;
 mod ledger;
 mod log;
 mod model;

@@ -1,10 +1,11 @@
 //! The check of recorded calls, on seeded histories: what the state machine answers is right, and what a wrong one answers is found.
 
+mod options;
+mod rules;
 mod service;
 
-use ftqueue::testing::history::{Checks, Findings, History};
-
 use self::service::{Bug, Kind, history};
+use crate::check::history::{Checks, Findings, History};
 
 /// How many histories of each kind are tried.
 const HISTORIES: u64 = 1_500;

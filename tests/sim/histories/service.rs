@@ -1,13 +1,13 @@
 //! A cluster of one: the state machine itself, its clock, and callers whose calls overlap. It can be wrong in one way.
 
-use ftqueue::testing::history::work::{Asked, Call as WorkCall, Told};
-use ftqueue::testing::history::{Call, History, Outcome, Tries};
 use ftqueue::testing::work::{Content, JobOp, Released, SettingChanges, State, Which};
 use ftqueue::testing::{
     Answer, Incarnation, IntegerOp, InternalOp, Limits, Member, Operation, Queues, ReplicaId,
     Reply, RequestName,
 };
 
+use crate::check::history::work::{Asked, Call as WorkCall, Told};
+use crate::check::history::{Call, History, Outcome, Tries};
 use crate::random::Random;
 
 const ORIGIN: Member = Member { id: ReplicaId(0), incarnation: Incarnation(7) };

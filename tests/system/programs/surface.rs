@@ -15,6 +15,7 @@ const RELEASED: &str = "tests/released/surface.txt";
 
 /// What has gone, in the same form. `*` stands for all members. Each is an upgrade step in the changelog.
 const STEPS: &str = "\
+ftqueue check-history: --max-wait
 ftqueue publish: --scoped
 ftqueue purge: --with-dead-letters
 ftqueue set: --private-results --no-private-results

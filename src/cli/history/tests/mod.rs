@@ -3,7 +3,6 @@
 mod exhaustive;
 mod random_histories;
 mod retried;
-mod work;
 
 use self::exhaustive::{Model, Trust, is_possible};
 use self::random_histories::{Kind, Random, history, mutate};

@@ -15,27 +15,29 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use self::gaps::Gaps;
 use self::open::Open;
 use self::queue::Replayed;
-use super::order::{Both, Placed};
+use super::order::{Others, Placed};
+use super::tries::Tried;
 use super::{Call, Class, Findings, Outcome};
 use crate::model::operation::{Answer, IntegerOp, QueueId, Rejection};
 
 /// Checks a history that has all calls since the first of its sequences; with `partial`, some may be missing, and only
 /// what holds in spite of that is checked: sequences and real time.
 pub fn witness(calls: &[Call], partial: bool) -> Findings {
-    of_both(&Both::of(calls, &[]), partial)
+    witness_beside(calls, &Others::default(), partial)
 }
 
 /// The same beside calls of `Queues`, which share the order. Queues that those use too are left out, and counted.
-pub(super) fn of_both(both: &Both<'_>, partial: bool) -> Findings {
-    let mut findings = Findings::default();
-    let order = both.check_order(&mut findings);
+pub fn witness_beside(calls: &[Call], others: &Others, partial: bool) -> Findings {
+    let (tried, mut findings) = (Tried::of(calls), Findings::default());
+    let order = Placed::in_order(&tried.calls, &others.executed, &mut findings);
     if !partial {
-        match Gaps::new(&order, both.begun(), both.shared.waits) {
-            Ok(gaps) => Replay::new(both, &order, gaps, &mut findings).run(&order),
+        let begun = tried.begun().chain(others.begun.iter().copied()).collect();
+        match Gaps::new(&order, begun, others.waits) {
+            Ok(gaps) => Replay::new(&tried.calls, others, &order, gaps, &mut findings).run(&order),
             Err(what) => findings.add(Class::Unexpected, Vec::new(), what),
         }
     }
-    both.name(&mut findings);
+    findings.rename(|index| tried.origin(index));
     findings
 }
 
@@ -59,8 +61,13 @@ struct Replay<'a> {
 }
 
 impl<'a> Replay<'a> {
-    fn new(both: &'a Both<'_>, order: &[Placed], gaps: Gaps, findings: &'a mut Findings) -> Self {
-        let calls = &*both.calls.calls;
+    fn new(
+        calls: &'a [Call],
+        others: &Others,
+        order: &[Placed],
+        gaps: Gaps,
+        findings: &'a mut Findings,
+    ) -> Self {
         let refused = calls.iter().enumerate().filter_map(|(index, call)| match call.action {
             IntegerOp::Push { queue, item } if call.outcome == Outcome::NotExecuted => {
                 Some(((queue, item), index))
@@ -70,7 +77,7 @@ impl<'a> Replay<'a> {
         Self {
             calls,
             gaps,
-            open: Open::new(calls, &both.shared),
+            open: Open::new(calls, others),
             labels: BTreeMap::new(),
             queues: BTreeMap::new(),
             made: BTreeMap::new(),

@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashMap, HashSet};
 
 use crate::cli::history::Call;
-use crate::cli::history::work::Shared;
+use crate::cli::history::order::Others;
 use crate::model::operation::{Answer, IntegerOp, QueueId};
 
 /// What may have been done and is not known to be.
@@ -23,10 +23,9 @@ pub(super) struct Open {
 
 impl Open {
     /// Queues that calls of `Queues` use are open, too.
-    pub(super) fn new(calls: &[Call], shared: &Shared) -> Self {
-        let labels = shared.labels().collect();
-        let mut open =
-            Self { labels, others_make_queues: shared.makes_queues(), ..Self::default() };
+    pub(super) fn new(calls: &[Call], others: &Others) -> Self {
+        let labels = others.labels.clone();
+        let mut open = Self { labels, others_make_queues: others.makes_queues, ..Self::default() };
         for call in calls.iter().filter(|call| call.is_unknown()) {
             match call.action {
                 IntegerOp::Create { label } => {

@@ -1,10 +1,11 @@
 //! The calls of `FTQueue` on queues that `Queues` uses too. They give no ids, so items are identified by their values, if
 //! these are distinct.
 
+use ftqueue::testing::{Answer, IntegerOp, Name};
+
 use super::replay::{At, Replay};
-use crate::cli::history::work::Body;
-use crate::cli::history::{Call, Class};
-use crate::model::operation::{Answer, IntegerOp, Name};
+use crate::check::history::work::Body;
+use crate::check::history::{Call, Class};
 
 impl Replay<'_> {
     pub(super) fn integer_call(&mut self, at: At, call: &Call) {

@@ -1,26 +1,25 @@
 //! The calls of `Queues` as a history has them.
 //!
 //! ```text
-//! record    a call as a line of a file, in the JSON form of protobuf; `json` has its numbers, times and bodies
-//! replies   the same calls as the state machine has them: for tests
+//! replies   makes them of what the state machine is asked, and answers
 //! shared    which queues both services use
 //! ```
 
-mod json;
-mod record;
 mod replies;
 mod shared;
 
-pub(super) use self::record::JsonLine;
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+
+use ftqueue::testing::Name;
+
 pub(super) use self::shared::Shared;
-use crate::model::operation::Name;
 
 /// A call of `Queues`. Its times are in nanoseconds.
-pub type Call = super::Call<Asked, Told>;
+pub(crate) type Call = super::Call<Asked, Told>;
 
 /// What was asked, as far as the check looks at it.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Asked {
+pub(crate) enum Asked {
     /// Push.
     Push {
         /// To which queue.
@@ -106,7 +105,7 @@ pub enum Asked {
 
 /// What becomes of an item that is given back.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Back {
+pub(crate) enum Back {
     /// The attempt failed; the next one follows after this time at least.
     Failed(u64),
     /// The attempt does not count; the next one follows after this time at least.
@@ -117,7 +116,7 @@ pub enum Back {
 
 /// The answer to an executed call.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Told {
+pub(crate) enum Told {
     /// Push: the items' ids.
     Pushed(Vec<u64>),
     /// Receive.
@@ -144,41 +143,41 @@ pub enum Told {
 
 /// An item in an answer.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Item {
+pub(crate) struct Item {
     /// Its queue.
-    pub queue: Name,
+    pub(crate) queue: Name,
     /// Its id.
-    pub id: u64,
+    pub(crate) id: u64,
     /// The number of its last hand-out.
-    pub lease: u64,
+    pub(crate) lease: u64,
     /// How many hand-outs count.
-    pub attempts: u64,
+    pub(crate) attempts: u64,
     /// How long its lease lasts at least; 0 if nobody said.
-    pub lasts: u64,
+    pub(crate) lasts: u64,
     /// What it holds.
-    pub body: Body,
+    pub(crate) body: Body,
     /// Whether it has a due time, an expiry, a priority, a group, a key or a topic.
-    pub has_options: bool,
+    pub(crate) has_options: bool,
 }
 
 /// A queue in an answer.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct ListedQueue {
+pub(crate) struct ListedQueue {
     /// Its name.
-    pub name: Name,
+    pub(crate) name: Name,
     /// Its id, for the calls of `FTQueue`; none if nobody said.
-    pub id: Option<i64>,
+    pub(crate) id: Option<i64>,
     /// Whether it hands out nothing.
-    pub paused: bool,
+    pub(crate) paused: bool,
     /// How many items are ready, leased, delayed and dead.
-    pub counts: [u64; 4],
+    pub(crate) counts: [u64; 4],
     /// Whether its policy limits hand-outs, or removes items or the queue.
-    pub has_limits: bool,
+    pub(crate) has_limits: bool,
 }
 
 /// What an item holds.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub enum Body {
+pub(crate) enum Body {
     /// Nobody said.
     Unknown,
     /// An integer, which the calls of `FTQueue` can pop.
@@ -188,6 +187,16 @@ pub enum Body {
 }
 
 impl Body {
+    /// That of a body with these bytes. Labels and integer bodies have the same form.
+    fn of(bytes: &[u8]) -> Self {
+        if let Ok(Name::Label(integer)) = str::from_utf8(bytes).map(Name::from) {
+            return Self::Integer(integer);
+        }
+        let mut hasher = DefaultHasher::new();
+        bytes.hash(&mut hasher);
+        Self::Other(hasher.finish())
+    }
+
     /// Whether items with these bodies can be the same.
     pub(super) fn fits(self, other: Self) -> bool {
         self == other || self == Self::Unknown || other == Self::Unknown

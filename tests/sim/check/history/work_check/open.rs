@@ -3,10 +3,11 @@
 
 use std::collections::{HashMap, HashSet};
 
-use crate::cli::history::Outcome;
-use crate::cli::history::order::Both;
-use crate::cli::history::work::{Asked, Body, Told};
-use crate::model::operation::{IntegerOp, Name};
+use ftqueue::testing::{IntegerOp, Name};
+
+use crate::check::history::Outcome;
+use crate::check::history::both::Both;
+use crate::check::history::work::{Asked, Body, Told};
 
 /// When the first call of some kind began, whose outcome is not known.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -2,7 +2,7 @@
 
 use super::queue::{Item, Missed};
 use super::replay::{At, Replay};
-use crate::cli::history::Class;
+use crate::check::history::Class;
 
 impl Replay<'_> {
     /// An item that has been ready since sequence `since` was passed over. If no call can have taken it, the answer is

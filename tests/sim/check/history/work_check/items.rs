@@ -2,8 +2,8 @@
 
 use super::queue::{self, Missed};
 use super::replay::{At, Replay};
-use crate::cli::history::Class;
-use crate::cli::history::work::{Body, Item, ListedQueue};
+use crate::check::history::Class;
+use crate::check::history::work::{Body, Item, ListedQueue};
 
 impl Replay<'_> {
     /// Items were pushed.

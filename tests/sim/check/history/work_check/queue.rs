@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 
-use crate::cli::history::work::{Back, Body};
+use crate::check::history::work::{Back, Body};
 
 /// What is known of an item.
 #[derive(Debug)]

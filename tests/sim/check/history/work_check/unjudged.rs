@@ -4,13 +4,14 @@
 
 use std::collections::BTreeSet;
 
-use crate::cli::history::Outcome;
-use crate::cli::history::work::{Asked, Call, Told};
-use crate::model::operation::Name;
+use ftqueue::testing::Name;
+
+use crate::check::history::Outcome;
+use crate::check::history::work::{Asked, Call, Told};
 
 /// The queues of which any call or answer shows such a thing. Answers count too: a policy, a schedule or a
 /// subscription can be older than the history.
-pub(super) fn unjudged(calls: &[Call]) -> BTreeSet<Name> {
+pub(crate) fn unjudged(calls: &[Call]) -> BTreeSet<Name> {
     let mut names = BTreeSet::new();
     for call in calls {
         if let Asked::Other { queues, .. } = &call.action

@@ -2,13 +2,15 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
+use ftqueue::testing::Name;
+use ftqueue::testing::history::Placed;
+
 use super::open::{Names, Open};
 use super::queue::{Item, KnownQueue, Mark};
 use super::unjudged::unjudged;
-use crate::cli::history::order::{Both, Placed};
-use crate::cli::history::work::{Asked, Body, Call, Told};
-use crate::cli::history::{Class, Findings, Outcome};
-use crate::model::operation::Name;
+use crate::check::history::both::Both;
+use crate::check::history::work::{Asked, Body, Call, Told};
+use crate::check::history::{Class, Findings, Outcome};
 
 /// Leases and delays can end up to 1 % early: the clocks of callers and replicas differ.
 pub(super) const fn surely(lasts: u64) -> u64 {
@@ -57,7 +59,7 @@ pub(super) struct WaitLimit {
 
 /// Checks the calls of `Queues`, and those of `FTQueue` on the same queues. With `timeout`, in nanoseconds, no worker may
 /// wait longer while its queue has a ready item.
-pub(in crate::cli::history) fn check(both: &Both<'_>, timeout: Option<u64>) -> Findings {
+pub(crate) fn check(both: &Both<'_>, timeout: Option<u64>) -> Findings {
     let order = both.order();
     let mut replay = Replay::new(both, &order, timeout);
     let mut latest = u64::MAX;
@@ -231,7 +233,7 @@ impl<'a> Replay<'a> {
                 self.found_of_pushed(Class::Lost, item, &[by], "was passed over and never came");
             }
         }
-        self.findings.unjudged = self.unjudged.iter().map(Name::to_string).collect();
+        self.findings.rename(|index| self.both.origin(index));
         self.findings
     }
 }

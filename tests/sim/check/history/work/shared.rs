@@ -2,23 +2,24 @@
 
 use std::collections::{HashMap, HashSet};
 
+use ftqueue::testing::{Answer, IntegerOp, Name, QueueId};
+
 use super::{Asked, Call, Told};
-use crate::cli::history::{self, Outcome};
-use crate::model::operation::{Answer, IntegerOp, Name, QueueId};
+use crate::check::history::{self, Outcome};
 
 /// What the calls of `Queues` mean for those of `FTQueue`.
 #[derive(Default)]
-pub(in crate::cli::history) struct Shared {
+pub(crate) struct Shared {
     /// Whether there are any.
     any: bool,
     /// Whether some may have taken any number of positions in the order: those that may wait.
-    pub(in crate::cli::history) waits: bool,
+    pub(crate) waits: bool,
     names: HashMap<QueueId, Name>,
     used: HashSet<Name>,
 }
 
 impl Shared {
-    pub(in crate::cli::history) fn of(calls: &[history::Call], work: &[Call]) -> Self {
+    pub(crate) fn of(calls: &[history::Call], work: &[Call]) -> Self {
         let mut shared = Self { any: !work.is_empty(), ..Self::default() };
         if !shared.any {
             return shared;
@@ -49,22 +50,22 @@ impl Shared {
     }
 
     /// Whether calls of `Queues` use a queue that has this id for `FTQueue`, or may.
-    pub(in crate::cli::history) fn has(&self, id: QueueId) -> bool {
+    pub(crate) fn has(&self, id: QueueId) -> bool {
         self.any && self.names.get(&id).is_none_or(|name| self.used.contains(name))
     }
 
     /// Whether calls of `Queues` use the queue of this name: `ListQueues` only looks.
-    pub(in crate::cli::history) fn uses(&self, name: &Name) -> bool {
+    pub(crate) fn uses(&self, name: &Name) -> bool {
         self.used.contains(name)
     }
 
     /// The name of the queue with this id, if the history tells it.
-    pub(in crate::cli::history) fn name(&self, id: QueueId) -> Option<&Name> {
+    pub(crate) fn name(&self, id: QueueId) -> Option<&Name> {
         self.names.get(&id)
     }
 
     /// The labels of the queues that calls of `Queues` use.
-    pub(in crate::cli::history) fn labels(&self) -> impl Iterator<Item = i64> {
+    pub(crate) fn labels(&self) -> impl Iterator<Item = i64> {
         self.used.iter().filter_map(|name| match name {
             Name::Label(label) => Some(*label),
             Name::Text(_) => None,
@@ -72,14 +73,14 @@ impl Shared {
     }
 
     /// Whether there may be queues that no call of `FTQueue` made.
-    pub(in crate::cli::history) fn makes_queues(&self) -> bool {
+    pub(crate) fn makes_queues(&self) -> bool {
         self.any
     }
 }
 
 impl Asked {
     /// The one queue that the call names.
-    pub(in crate::cli::history) fn named(&self) -> Option<&Name> {
+    pub(crate) fn named(&self) -> Option<&Name> {
         match self {
             Self::Push { queue, .. }
             | Self::Set { queue, .. }

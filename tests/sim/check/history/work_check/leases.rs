@@ -1,10 +1,11 @@
 //! Hand-outs and leases: one worker at a time, in the order of pushes, and each attempt counted.
 
+use ftqueue::testing::Name;
+
 use super::queue::HandOut;
 use super::replay::{At, Replay, surely};
-use crate::cli::history::Class;
-use crate::cli::history::work::{Back, Item};
-use crate::model::operation::Name;
+use crate::check::history::Class;
+use crate::check::history::work::{Back, Item};
 
 impl Replay<'_> {
     /// Items were handed out, or none.

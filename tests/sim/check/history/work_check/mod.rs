@@ -19,6 +19,6 @@ mod open;
 mod presence;
 mod queue;
 mod replay;
-mod unjudged;
+pub(crate) mod unjudged;
 
 pub(super) use self::replay::check;

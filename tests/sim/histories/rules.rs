@@ -1,11 +1,18 @@
 //! Each rule by itself: a right history, and what becomes of it by one change.
 
-use super::classes;
-use crate::cli::history::work::{Asked, Back, Body, Call, Item, ListedQueue, Told};
-use crate::cli::history::{Call as IntegerCall, Checks, Class, History, Outcome, Tries};
-use crate::model::operation::{Answer, IntegerOp, Name};
+use ftqueue::testing::{Answer, IntegerOp, Name};
+
+use crate::check::history::work::{Asked, Back, Body, Call, Item, ListedQueue, Told};
+use crate::check::history::{Call as IntegerCall, Checks, Class, History, Outcome, Tries};
 
 const SECOND: u64 = 1_000_000_000;
+
+/// What the check of work queues says, class by class.
+fn classes(history: &History, checks: Checks) -> Vec<Class> {
+    let found = history.check(checks);
+    let findings = found.last().expect("there are checks").1.each();
+    findings.map(|finding| finding.class).collect()
+}
 
 fn mail() -> Name {
     Name::from("mail")
@@ -257,7 +264,7 @@ fn h5_no_worker_waits_while_an_item_is_ready() {
         calls[1].returned = Some(returned * SECOND / 10);
         let timeout = Some(timeout * SECOND / 1_000);
         let history = History::new(Vec::new(), calls);
-        let checks = Checks { partial: false, timeout };
+        let checks = Checks { timeout };
         assert_eq!(classes(&history, checks), expected, "{returned} {timeout:?}");
         assert_eq!(classes(&history, Checks::default()), []);
     }
@@ -274,7 +281,7 @@ fn a_worker_that_gets_nothing_waited_too_long_when_another_one_was_served() {
     ]);
     calls[2].returned = Some(30 * SECOND);
     let history = History::new(Vec::new(), calls);
-    let check = |timeout| classes(&history, Checks { partial: false, timeout });
+    let check = |timeout| classes(&history, Checks { timeout });
     assert_eq!(check(Some(10 * SECOND)), [Class::Stale]);
     assert_eq!(check(Some(20 * SECOND)), []);
 }

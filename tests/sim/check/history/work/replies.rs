@@ -1,10 +1,11 @@
-//! The calls as the state machine has them: tests drive it, and check what it answers.
+//! The calls as the state machine has them.
+
+use ftqueue::testing::work::{
+    self, Content, JobOp, JobReply, Released, SettingChanges, Settings, TextChanges, Which,
+};
+use ftqueue::testing::{Rejection, Reply};
 
 use super::{Asked, Back, Body, Item, ListedQueue, Told};
-use crate::model::operation::work::{
-    self, Content, JobOp, JobReply, Released, Settings, TextChanges, Which,
-};
-use crate::model::operation::{Rejection, Reply};
 
 const SECOND: u64 = 1_000_000_000;
 
@@ -14,7 +15,7 @@ fn nanoseconds(seconds: u32) -> u64 {
 
 impl Asked {
     /// What an operation asks. `waits`: whether a receive may wait.
-    pub fn of(work: &JobOp, waits: bool) -> Self {
+    pub(crate) fn of(work: &JobOp, waits: bool) -> Self {
         let other = |queues: Vec<&str>| Self::Other {
             queues: queues.into_iter().map(Into::into).collect(),
             acks: work.leases().to_vec(),
@@ -53,9 +54,7 @@ impl Asked {
             JobOp::Push { queue, items } if !items.iter().all(Content::is_plain) => {
                 other(vec![queue])
             }
-            JobOp::Set { queue, changes, .. } if has_limits(&Settings::DEFAULT.with(changes)) => {
-                other(vec![queue])
-            }
+            JobOp::Set { queue, changes, .. } if sets_limits(changes) => other(vec![queue]),
             JobOp::Push { queue, items } => Self::Push {
                 queue: (&**queue).into(),
                 items: items.iter().map(|item| Body::of(item.body())).collect(),
@@ -106,7 +105,7 @@ impl Asked {
 
 impl Told {
     /// What an operation is answered.
-    pub fn of(work: &JobOp, result: &Result<Reply, Rejection>) -> Self {
+    pub(crate) fn of(work: &JobOp, result: &Result<Reply, Rejection>) -> Self {
         let done = match result {
             Ok(Reply::Job(done)) => done,
             Err(Rejection::NameNotFound) => return Self::NoQueue,
@@ -182,4 +181,12 @@ fn has_limits(settings: &Settings) -> bool {
         || settings.keep_dead > 0
         || settings.max_age > 0
         || settings.max_idle > 0
+}
+
+fn sets_limits(changes: &SettingChanges) -> bool {
+    let SettingChanges { max_leased, max_per_period, keep_dead, max_age, max_idle, .. } = *changes;
+    [max_leased, max_per_period, keep_dead, max_age, max_idle]
+        .into_iter()
+        .flatten()
+        .any(|it| it > 0)
 }
