@@ -1,30 +1,22 @@
-//! The health probes and the metrics, over HTTP: one request a connection, few connections, and none for long.
+//! The health probes and the metrics, over HTTP.
 
-use std::future::ready;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hyper::body::Incoming;
-use hyper::header::{CONTENT_TYPE, HeaderValue};
-use hyper::server::conn::http1;
-use hyper::service::service_fn;
-use hyper::{Request, Response, StatusCode};
-use hyper_util::rt::TokioIo;
-use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::Semaphore;
-use tokio::time::{sleep, timeout};
+use axum::Router;
+use axum::extract::State;
+use hyper::header::CONTENT_TYPE;
+use hyper::{StatusCode, Uri};
+use tokio::net::TcpListener;
 use tracing::info;
 
 use super::metrics::Metrics;
 use crate::net::tasks;
+use crate::server::api::serve_probes;
 
-const MAX_CONNECTIONS: usize = 16;
-const MAX_REQUEST: usize = 8 << 10;
 /// How long a connection may take in all.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// How long to wait when the system has no descriptor for a connection.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Serves until the process ends.
 ///
@@ -36,38 +28,13 @@ pub(super) async fn start(address: &str, metrics: Arc<Metrics>) -> io::Result<()
         io::Error::other(format!("cannot serve the health probe at {address}: {error}"))
     })?;
     info!("health probe at http://{}", listener.local_addr()?);
-    let permits = Arc::new(Semaphore::new(MAX_CONNECTIONS));
-    tasks::spawn(async move {
-        loop {
-            let Ok((stream, _)) = listener.accept().await else {
-                sleep(ACCEPT_PAUSE).await;
-                continue;
-            };
-            let Ok(permit) = permits.clone().try_acquire_owned() else { continue };
-            let metrics = metrics.clone();
-            tasks::spawn(async move {
-                talk(stream, &metrics).await;
-                drop(permit);
-            });
-        }
-    });
-    Ok(())
-}
-
-async fn talk(stream: TcpStream, metrics: &Metrics) {
-    let answer = |request: Request<Incoming>| {
-        let (status, text) = answer(request.uri().path(), metrics);
-        let mut response = Response::new(text);
-        *response.status_mut() = status;
-        let plain = HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");
-        response.headers_mut().insert(CONTENT_TYPE, plain);
-        ready(Ok::<_, !>(response))
+    let respond = async |State(metrics): State<Arc<Metrics>>, uri: Uri| {
+        let (status, text) = answer(uri.path(), &metrics);
+        (status, [(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text)
     };
-    let connection = http1::Builder::new()
-        .keep_alive(false)
-        .max_buf_size(MAX_REQUEST)
-        .serve_connection(TokioIo::new(stream), service_fn(answer));
-    drop(timeout(TIMEOUT, connection).await);
+    let router = Router::new().fallback(respond).with_state(metrics);
+    tasks::spawn(serve_probes(listener, Arc::default(), router, TIMEOUT));
+    Ok(())
 }
 
 fn answer(path: &str, metrics: &Metrics) -> (StatusCode, String) {

@@ -53,9 +53,9 @@ pub(crate) use access::denial::Denial;
 pub(crate) use access::gate::{Gate, Purpose, viewer};
 pub(crate) use access::security::Security;
 pub(crate) use calls::CallStats;
-pub(crate) use http::HttpPort;
+pub(crate) use http::{HttpPort, serve_probes};
 pub(crate) use queues::offline;
-pub(crate) use shares::{Seat, Shares};
+pub(crate) use shares::Shares;
 pub(crate) use sqs::{SqsPort, SqsSettings};
 pub(crate) use transport::origin::Origin;
 

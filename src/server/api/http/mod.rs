@@ -38,6 +38,7 @@ pub(super) use self::connect::{Bridge, Grpc, PREFIX, failed};
 pub(super) use self::guard::Hosts;
 use self::refusal::Refusal;
 pub(super) use self::request::Budget;
+pub(crate) use self::server::serve_probes;
 pub(super) use self::server::{IDLE, serve};
 
 /// Where HTTP is served.

@@ -1,4 +1,4 @@
-//! HTTP/1.1 on the ports for HTTP, SQS and gRPC. A connection has one request at a time, which keeps its bounds simple.
+//! HTTP/1.1 on the ports for HTTP, SQS, gRPC, metrics and probes. A connection has one request at a time, which keeps its bounds simple.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -14,9 +14,10 @@ use hyper::service::service_fn;
 use hyper::{Request, Response};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::io::AsyncWriteExt as _;
+use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
-use tokio::time::timeout;
+use tokio::time::{timeout, timeout_at};
 use tokio_stream::StreamExt as _;
 use tonic::transport::server::Connected as _;
 use tower::ServiceExt as _;
@@ -24,9 +25,12 @@ use tracing::debug;
 
 use super::heartbeat::{self, Heartbeat};
 use crate::net::tasks::erased;
+use crate::net::tls::Protocol;
 use crate::server::api::MAX_HEADERS;
+use crate::server::api::access::gate::Gate;
 use crate::server::api::bounds::long_answers::owning;
-use crate::server::api::transport::connections::{self, Connection};
+use crate::server::api::shares::Shares;
+use crate::server::api::transport::connections::{self, Connection, Permits};
 use crate::server::api::transport::origin::Origin;
 
 /// How long the HTTP port keeps an idle connection. A request that crosses the close is lost,
@@ -34,13 +38,49 @@ use crate::server::api::transport::origin::Origin;
 pub(in crate::server::api) const IDLE: Duration = Duration::from_secs(620);
 /// How long the rest of a refused request is read and discarded.
 const LINGER: Duration = Duration::from_secs(2);
+/// The most connections of a port for metrics or probes. A further one closes the oldest of the address that has the most.
+const PROBES: usize = 16;
+/// The most bytes of a request there.
+const MAX_PROBE: usize = 8 << 10;
+
+/// How long a connection can stay.
+#[derive(Clone, Copy)]
+enum Stay {
+    /// Until the headers of its next request have not arrived for so long.
+    UntilIdle(Duration),
+    /// For one short request, and so long in all.
+    Once(Duration),
+}
 
 /// Serves connections until `stopping` is true, and then until their requests are answered. A connection is closed if the
 /// headers of its next request have not arrived within `idle`.
 pub(in crate::server::api) async fn serve(
-    mut incoming: connections::Incoming,
+    incoming: connections::Incoming,
     router: Router,
     idle: Duration,
+    stopping: watch::Receiver<bool>,
+) {
+    serve_all(incoming, router, Stay::UntilIdle(idle), stopping).await;
+}
+
+/// Serves metrics or probes until the process ends: one request a connection, few connections, and none for longer than `within`.
+/// They have seats of their own, so callers that fill the other ports keep no scrape out.
+pub(crate) async fn serve_probes(
+    listener: TcpListener,
+    gate: Arc<Gate>,
+    router: Router,
+    within: Duration,
+) {
+    let permits = Permits::of(Shares::of_guests(PROBES));
+    let incoming = connections::accept(listener, Protocol::Http, gate, permits);
+    let (_never, stopping) = watch::channel(false);
+    serve_all(incoming, router, Stay::Once(within), stopping).await;
+}
+
+async fn serve_all(
+    mut incoming: connections::Incoming,
+    router: Router,
+    stay: Stay,
     stopping: watch::Receiver<bool>,
 ) {
     let mut open = JoinSet::new();
@@ -48,7 +88,14 @@ pub(in crate::server::api) async fn serve(
     loop {
         tokio::select! {
             Some(Ok(connection)) = incoming.next() => {
-                open.spawn(erased(talk(connection, router.clone(), idle, stopping.clone())));
+                let accepted = connection.accepted;
+                let talk = erased(talk(connection, router.clone(), stay, stopping.clone()));
+                open.spawn(match stay {
+                    Stay::UntilIdle(_) => talk,
+                    Stay::Once(within) => erased(async move {
+                        timeout_at(accepted + within, talk).await.unwrap_or_default();
+                    }),
+                });
             }
             Some(_) = open.join_next() => {}
             () = &mut stop => break,
@@ -66,9 +113,13 @@ async fn stopped(mut stopping: watch::Receiver<bool>) {
 async fn talk(
     mut connection: Connection,
     router: Router,
-    idle: Duration,
+    stay: Stay,
     stopping: watch::Receiver<bool>,
 ) {
+    let (keep_alive, idle, max_headers) = match stay {
+        Stay::UntilIdle(idle) => (true, idle, MAX_HEADERS as usize),
+        Stay::Once(within) => (false, within, MAX_PROBE),
+    };
     let origin = connection.connect_info();
     let heartbeat = &Heartbeat::default();
     let service = service_fn(move |mut request: Request<Incoming>| {
@@ -89,7 +140,8 @@ async fn talk(
             http1::Builder::new()
                 .timer(TokioTimer::new())
                 .header_read_timeout(idle)
-                .max_buf_size(MAX_HEADERS as usize)
+                .keep_alive(keep_alive)
+                .max_buf_size(max_headers)
                 .writev(true)
                 .serve_connection(TokioIo::new(heartbeat.on(&mut connection)), service)
         );
@@ -122,13 +174,10 @@ mod tests {
     use std::net::TcpStream;
 
     use axum::routing::get;
-    use tokio::net::TcpListener;
     use tokio::task::{spawn_blocking, yield_now};
     use tokio::time::advance;
 
     use super::*;
-    use crate::net::tls::Protocol;
-    use crate::server::api::transport::connections::Permits;
 
     /// A connection that has had a request, and has then been idle for so long. Time stands still afterwards.
     async fn idle_for(time: Duration) -> (TcpStream, impl Sized) {
@@ -192,6 +241,17 @@ mod tests {
         caller.write_all(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\nGET").unwrap();
         begun.changed().await.unwrap();
         let _next = TcpStream::connect(address).unwrap();
+        assert_eq!(read(&caller).await.unwrap(), "");
+    }
+
+    #[tokio::test]
+    async fn a_probe_is_cut_at_its_time_although_its_request_has_arrived() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut caller = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+        caller.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
+        caller.write_all(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n").unwrap();
+        let router = Router::new().route("/", get(std::future::pending::<()>));
+        tokio::spawn(serve_probes(listener, Arc::default(), router, Duration::from_millis(500)));
         assert_eq!(read(&caller).await.unwrap(), "");
     }
 

@@ -85,6 +85,8 @@ struct Limits {
 /// A caller's connection. It holds a permit until it is dropped.
 pub(in crate::server::api) struct Connection {
     stream: Stream,
+    /// When it was accepted, before its handshake.
+    pub(in crate::server::api) accepted: Instant,
     /// The first bytes, if they were read to tell the version of HTTP. The next read gives them again.
     peeked: Vec<u8>,
     pace: Pace,
@@ -193,7 +195,8 @@ async fn begin(
     gate: &Gate,
     limits: Limits,
 ) -> io::Result<Connection> {
-    let deadline = Instant::now() + limits.begin_within;
+    let accepted = Instant::now();
+    let deadline = accepted + limits.begin_within;
     stream.set_nodelay(true)?;
     let stream = tokio::select! {
         begun = timeout_at(deadline, gate.accept(stream, limits.protocol)) => begun??,
@@ -202,6 +205,7 @@ async fn begin(
     Ok(Connection {
         origin: Origin::of(&stream, &presence.seat),
         stream,
+        accepted,
         peeked: Vec::new(),
         pace: Pace::default(),
         missing: BEGINNING,
