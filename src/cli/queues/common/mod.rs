@@ -2,5 +2,6 @@
 
 pub(crate) mod caller;
 pub(super) mod consent;
+pub(super) mod encoding;
 pub(super) mod json;
 pub(super) mod output;

@@ -1,12 +1,12 @@
 //! Reads the input on a thread of its own, because a pipe can block.
 
-use std::io::Read;
+use std::io::{BufReader, Read};
 
 use tokio::sync::mpsc::{Receiver, channel};
 
-use super::encoding::as_utf8;
 use super::entry::Entry;
 use super::objects::{BadLine, Objects};
+use crate::cli::queues::common::encoding::Decoded;
 
 /// How many jobs are read ahead. Each can have 1 MiB.
 const AHEAD: usize = 32;
@@ -27,8 +27,7 @@ pub(super) fn spawn(from: impl Read + Send + 'static) -> Input {
 
 /// Gives each job to `take`, while that returns true.
 pub(super) fn read(from: impl Read, mut take: impl FnMut(Entry) -> bool) -> Result<(), BadLine> {
-    let unread = |error| BadLine { line: 1, why: format!("it cannot be read: {error}") };
-    let mut objects = Objects::new(as_utf8(from).map_err(unread)?);
+    let mut objects = Objects::new(BufReader::new(Decoded::new(BufReader::new(from))));
     while let Some((line, json)) = objects.read()? {
         if !take(Entry::read(line, &json).map_err(|why| BadLine { line, why })?) {
             break;

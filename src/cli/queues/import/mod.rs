@@ -1,10 +1,9 @@
 //! `ftqueue import`: sends jobs from lines of JSON, each once, however often it is interrupted.
 //!
-//! Bytes pass through `encoding`, `objects` and `entry` on the thread of `input`. `importer` commits them with a `checkpoint`.
+//! Bytes pass through `objects` and `entry` on the thread of `input`. `importer` commits them with a `checkpoint`.
 
 mod arguments;
 mod checkpoint;
-mod encoding;
 mod entry;
 mod importer;
 mod input;

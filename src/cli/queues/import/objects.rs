@@ -8,6 +8,7 @@ use std::io::{self, BufRead};
 use serde::de::IgnoredAny;
 use serde_json::Deserializer;
 
+use crate::cli::queues::common::encoding::NOT_TEXT;
 use crate::model::operation::work::limits::MAX_PAYLOAD;
 use crate::model::text::beginning;
 
@@ -44,8 +45,10 @@ impl<R: BufRead> Objects<R> {
     }
 
     fn byte(&mut self) -> Result<Option<u8>, String> {
-        let byte =
-            self.bytes.next().transpose().map_err(|error| format!("it cannot be read: {error}"))?;
+        let byte = self.bytes.next().transpose().map_err(|error| match error.kind() {
+            io::ErrorKind::InvalidData => format!("it {NOT_TEXT}"),
+            _ => format!("it cannot be read: {error}"),
+        })?;
         self.line += u64::from(byte == Some(b'\n'));
         Ok(byte)
     }
@@ -90,6 +93,7 @@ impl<R: BufRead> Objects<R> {
                 (true, _) if is_escaped => is_escaped = false,
                 (true, b'\\') => is_escaped = true,
                 (_, b'"') => in_string = !in_string,
+                (false, 0) => return Err(NO_JSON_TEXT.into()),
                 (false, b'{') => depth += 1,
                 (false, b'}') => depth -= 1,
                 (false, b' ' | b'\t' | b'\r' | b'\n') => continue,
@@ -98,7 +102,7 @@ impl<R: BufRead> Objects<R> {
             compact.push(byte);
         }
         match serde_json::from_slice(&written) {
-            Ok(IgnoredAny) => String::from_utf8(compact).map_err(|_| NOT_UNICODE.into()),
+            Ok(IgnoredAny) => String::from_utf8(compact).map_err(|_| format!("it {NOT_TEXT}")),
             Err(error) if !error.is_eof() => {
                 let text = error.to_string();
                 let why = text.split(" at line ").next().unwrap_or_default();
@@ -114,8 +118,8 @@ impl<R: BufRead> Objects<R> {
     }
 }
 
-const NO_JSON_TEXT: &str = "it has a character outside JSON, or is neither UTF-8 nor UTF-16";
-const NOT_UNICODE: &str = "it is neither UTF-8 nor UTF-16: convert the input, for example with iconv -f WINDOWS-1252 -t UTF-8";
+const NO_JSON_TEXT: &str =
+    "it has a character outside JSON, or is neither UTF-8 nor UTF-16 with a byte order mark";
 const OPEN_STRING: &str =
     "a string lacks its closing quote, or has a control character that is not escaped";
 

@@ -25,7 +25,8 @@ fn one(json: &str) -> Entry {
 fn any_file(random: &mut Random) -> (Vec<u8>, Vec<(u64, String, u64)>) {
     let (count, encoding, is_array) = (random.index(5), random.index(3), random.index(3) == 0);
     let mut any = |of: &[&'static str]| of[random.index(of.len())];
-    let (mut text, mut jobs) = (any(&["", "\u{feff}"]).to_owned(), Vec::new());
+    let mark = if encoding == 0 { any(&["", "\u{feff}"]) } else { "\u{feff}" };
+    let (mut text, mut jobs) = (mark.to_owned(), Vec::new());
     text += if is_array { "[" } else { "" };
     for _ in 0..count {
         let body = [(); 4]
@@ -93,6 +94,8 @@ fn a_bad_line_is_named_with_its_cause() {
         (br#"{"body": 1 2}"#, "(line 3, column 12)"),
         (b"hello", "send --lines"),
         (b"{\"body\": \"\xfc\"}", "iconv"),
+        (b"{\0}\0", "UTF-16 with a byte order mark"),
+        (b"\0{\0}", "UTF-16 with a byte order mark"),
         (br#"{"body": "\ud800"}"#, "surrogate"),
         (br#"{"body": null}"#, "neither"),
         (br#"{"body": "a", "body": "b"}"#, "twice"),

@@ -1,32 +1,47 @@
 //! The lines of `send --lines`. A file gives the same jobs however an editor saved it, or is refused with the cause.
 
-use std::io::{self, BufRead, Read as _};
+use std::io::{self, BufRead, BufReader, Read};
 
+use super::tally::Tally;
+use crate::cli::queues::common::encoding::{Decoded, NOT_TEXT};
 use crate::model::operation::work::limits::MAX_BODY;
 
 /// The most bytes that are read of a line: a body, with room for a byte order mark and a line end.
 const LONGEST: usize = MAX_BODY + 16;
+/// Room for the text of all that one read takes from a pipe, so that the tally has each of its lines.
+const BUFFER: usize = 16 << 10;
 
 /// Bodies, one for each line. Stop at the first error; its kind is `InvalidInput` if the line is to blame.
-pub(super) struct Lines<R> {
-    input: R,
+pub(super) struct Lines<'a> {
+    input: Box<dyn BufRead + 'a>,
     /// Whether lines can be any bytes.
     raw: bool,
     number: usize,
 }
 
-impl<R: BufRead> Lines<R> {
-    pub(super) fn new(input: R, raw: bool) -> Self {
-        Self { input, raw, number: 0 }
+impl<'a> Lines<'a> {
+    pub(super) fn new(input: impl BufRead + 'a, raw: bool, tally: &Tally) -> Self {
+        let input: Box<dyn Read + 'a> =
+            if raw { Box::new(input) } else { Box::new(Decoded::new(input)) };
+        Self {
+            input: Box::new(BufReader::with_capacity(BUFFER, tally.count(input))),
+            raw,
+            number: 0,
+        }
     }
 
     fn read(&mut self) -> io::Result<Option<Vec<u8>>> {
         let mut line = Vec::new();
-        self.input.by_ref().take(LONGEST as u64).read_until(b'\n', &mut line)?;
+        let read = self.input.by_ref().take(LONGEST as u64).read_until(b'\n', &mut line);
         self.number += 1;
         let refused = |why: &str| {
             io::Error::new(io::ErrorKind::InvalidInput, format!("line {} {why}", self.number))
         };
+        let no_text = |why| refused(&format!("{why}, or send the bytes as they are with --raw"));
+        read.map_err(|error| match error.kind() {
+            io::ErrorKind::InvalidData => no_text(NOT_TEXT),
+            _ => error,
+        })?;
         let too_long = || refused(&format!("has more than {MAX_BODY} bytes, the limit of a body"));
         let is_cut = line.len() == LONGEST;
         let has_end = line.pop_if(|byte| *byte == b'\n').is_some();
@@ -36,11 +51,7 @@ impl<R: BufRead> Lines<R> {
             // A large file with CR as its line end looks like one long line.
             false if is_cut && line.contains(&b'\r') => return Err(refused(LONE_CR)),
             false if is_cut => return Err(too_long()),
-            false => text(&line, has_end, self.number == 1)
-                .map_err(|why| {
-                    refused(&format!("{why}, or send the bytes as they are with --raw"))
-                })?
-                .as_bytes(),
+            false => text(&line, has_end, self.number == 1).map_err(no_text)?.as_bytes(),
         };
         if body.len() > MAX_BODY {
             return Err(too_long());
@@ -49,7 +60,7 @@ impl<R: BufRead> Lines<R> {
     }
 }
 
-impl<R: BufRead> Iterator for Lines<R> {
+impl Iterator for Lines<'_> {
     type Item = io::Result<Vec<u8>>;
 
     fn next(&mut self) -> Option<Self::Item> {
@@ -60,25 +71,14 @@ impl<R: BufRead> Iterator for Lines<R> {
 const LONE_CR: &str =
     r"has a carriage return (CR) without a line feed: convert such line ends with tr '\r' '\n'";
 
-/// A line without what editors add to it. Encodings are not guessed: a wrong guess would send wrong jobs.
+/// A line without what editors add to it.
 fn text(line: &[u8], has_end: bool, is_first: bool) -> Result<&str, &'static str> {
-    match line {
-        [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => {
-            return Err("is UTF-32: convert the input with iconv -f UTF-32 -t UTF-8");
-        }
-        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => {
-            return Err("is UTF-16: convert the input with iconv -f UTF-16 -t UTF-8");
-        }
-        _ if line.contains(&0) => {
-            return Err(
-                "has a zero byte, as UTF-16 and the output of find -print0 have: convert the input to lines of UTF-8",
-            );
-        }
-        _ => {}
+    if line.contains(&0) {
+        return Err(
+            "has a zero byte, as UTF-32, UTF-16 without a byte order mark and the output of find -print0 have: convert the input to lines of UTF-8",
+        );
     }
-    let text = str::from_utf8(line).map_err(
-        |_| "is not UTF-8: convert the input, for example with iconv -f WINDOWS-1252 -t UTF-8",
-    )?;
+    let text = str::from_utf8(line).map_err(|_| NOT_TEXT)?;
     // DOS tools end a file with Ctrl-Z.
     let text = if has_end { text } else { text.trim_end_matches('\x1a') };
     // After `cat` of several files, any line can have a mark. Converting line ends twice gives CR CR LF.
@@ -101,7 +101,7 @@ mod tests {
     use crate::test_tools::Random;
 
     fn read(input: &[u8], raw: bool) -> io::Result<Vec<Vec<u8>>> {
-        Lines::new(input, raw).collect()
+        Lines::new(input, raw, &Tally::default()).collect()
     }
 
     #[test]
@@ -147,6 +147,8 @@ mod tests {
             let file =
                 bytes.map(|byte| b"aaaaaa\n\n\n\r\0\x1a\xff\xfe\xc2\x85"[usize::from(byte % 16)]);
             match read(&file, false) {
+                // That is UTF-16, in which these bytes are other letters.
+                Ok(_) if matches!(file, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) => {}
                 Ok(lines) => {
                     let text = String::from_utf8(lines.concat()).unwrap();
                     assert!(!text.contains(['\r', '\n', '\0']), "{file:?}");

@@ -67,7 +67,7 @@ pub(super) struct Input {
     #[arg(value_name = "BODY", allow_negative_numbers = true)]
     bodies: Vec<OsString>,
 
-    /// Send each line of standard input as a job, without its line end or byte order mark. The input must be UTF-8
+    /// Send each line of standard input as a job, without its line end or byte order mark. The input must be UTF-8, or UTF-16 with such a mark
     #[arg(long, conflicts_with = "bodies")]
     lines: bool,
 

@@ -92,8 +92,8 @@ impl Source {
         let counter = tally.clone();
         let source = Self::start(template, waits, move |tell| {
             let refusal = check_file(options.raw, &counter).err().map(Err);
-            let input = BufReader::new(counter.count(io::stdin().lock()));
-            for line in refusal.into_iter().chain(Lines::new(input, options.raw)) {
+            let lines = Lines::new(io::stdin().lock(), options.raw, &counter);
+            for line in refusal.into_iter().chain(lines) {
                 let goes_on = line.is_ok();
                 if !tell(line) || !goes_on {
                     break;
@@ -235,7 +235,7 @@ fn check_file(raw: bool, tally: &Tally) -> io::Result<()> {
     if input.metadata()?.is_file()
         && let Ok(start) = input.stream_position()
     {
-        Lines::new(BufReader::new(tally.count(&input)), raw).try_for_each(|line| line.map(drop))?;
+        Lines::new(BufReader::new(&input), raw, tally).try_for_each(|line| line.map(drop))?;
         input.seek(SeekFrom::Start(start))?;
     }
     Ok(())

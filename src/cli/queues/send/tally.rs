@@ -34,7 +34,7 @@ impl Tally {
     }
 }
 
-/// It belongs below any buffer: lines that were taken from a pipe are lost to other readers.
+/// It must see all that was read, also what waits in a buffer: lines that were taken from a pipe are lost to other readers.
 pub(super) struct Counted<R> {
     input: R,
     tally: Tally,

@@ -87,6 +87,16 @@ async fn a_file_from_windows_gives_the_clean_items() {
 }
 
 #[tokio::test]
+async fn utf_16_with_its_mark_is_sent_as_utf_8() {
+    let cluster = with_items(0).await;
+    for bytes in [u16::to_le_bytes, u16::to_be_bytes] {
+        let file = Vec::from_iter("\u{feff}ü\r\n上😀\r\n".encode_utf16().flat_map(bytes));
+        assert_eq!(import(&cluster, &file, &[]), (0, String::new()));
+    }
+    assert_eq!(bodies(&cluster), "ü\n上😀\n".repeat(2));
+}
+
+#[tokio::test]
 async fn a_unicode_line_end_is_content_in_the_last_line_too() {
     let cluster = with_items(0).await;
     assert_eq!(import(&cluster, "a\nb\u{2028}c", &[]), (0, String::new()));
@@ -98,9 +108,8 @@ async fn other_encodings_and_line_ends_are_refused_before_anything_is_sent() {
     let cluster = with_items(0).await;
     let late = [seq(1..=500).as_bytes(), b"caf\xe9\n"].concat();
     for (file, cause) in [
-        (&b"\xff\xfea\0\r\0\n\0"[..], "line 1 is UTF-16"),
-        (b"\xfe\xff\0a\0\n", "line 1 is UTF-16"),
-        (b"\xff\xfe\0\0a\0\0\0", "line 1 is UTF-32"),
+        (&b"\xff\xfea\0\n\0\x3d\xd8\n\0"[..], "line 2 is not UTF-8, nor UTF-16"),
+        (b"\xff\xfe\0\0a\0\0\0", "line 1 has a zero byte, as UTF-32"),
         (b"a\0\n\0", "zero byte"),
         (b"a\rb\r", "carriage return"),
         ("a\u{2028}b".as_bytes(), "Unicode line ends"),

@@ -6,13 +6,11 @@ mod scalars;
 #[cfg(test)]
 mod tests;
 
-use std::borrow::Cow;
-
+use encoding_rs::UTF_8;
 use prost::Message as _;
 use prost_reflect::MessageDescriptor;
 
 use super::request::malformed;
-use crate::model::text::without_bom;
 use crate::server::api::errors::Failure;
 
 /// The most values in a body: over three times as many as the largest push has. Each takes about 100 bytes once it is
@@ -21,11 +19,13 @@ const MOST_VALUES: usize = 10_000;
 
 /// The protobuf encoding of a message in JSON. An unknown field is an error: a mistyped `delay` must not be ignored.
 pub(super) fn from_json(kind: MessageDescriptor, body: &[u8]) -> Result<Vec<u8>, Failure> {
-    let json = text(body).ok_or_else(|| {
-        malformed(
+    // A byte order mark overrides the encoding: Windows PowerShell writes files in UTF-16, and marks them so.
+    let (json, _, is_malformed) = UTF_8.decode(body);
+    if is_malformed {
+        return Err(malformed(
             &"the body is not UTF-8: convert it, or send binary data as base64 in the field body",
-        )
-    })?;
+        ));
+    }
     if json.is_empty() {
         return Ok(Vec::new());
     }
@@ -36,17 +36,6 @@ pub(super) fn from_json(kind: MessageDescriptor, body: &[u8]) -> Result<Vec<u8>,
         malformed(&format_args!(r#"the body is not JSON, such as {{"queue": "mail"}}: {error}"#))
     })?;
     Ok(fields::message(kind, json, "").map_err(|why| malformed(&why))?.encode_to_vec())
-}
-
-/// The text without its byte order mark. Windows PowerShell writes files in UTF-16, and marks them so.
-fn text(body: &[u8]) -> Option<Cow<'_, str>> {
-    let (unit, rest): (fn([u8; 2]) -> u16, _) = match body {
-        [0xff, 0xfe, rest @ ..] => (u16::from_le_bytes, rest),
-        [0xfe, 0xff, rest @ ..] => (u16::from_be_bytes, rest),
-        _ => return str::from_utf8(without_bom(body)).ok().map(Cow::Borrowed),
-    };
-    let (pairs, []) = rest.as_chunks() else { return None };
-    char::decode_utf16(pairs.iter().copied().map(unit)).map(Result::ok).collect()
 }
 
 /// How many commas and opening brackets there are outside of strings. One of them comes before each inner value.
