@@ -25,11 +25,9 @@ use crate::cli::queues::lookup::names;
 use crate::cli::queues::lookup::schedules::{all, is_overdue};
 use crate::client::{CallError, Client, NewJob, NewSchedule, Schedule};
 use crate::core::jobs::cron::{NEVER, Timetable, is_interval, normalize, zone_warning};
+use crate::model::operation::work::DECLARED;
 use crate::model::text::{shown, shown_apart};
 use crate::server::api::offline::scope_of;
-
-/// The header with which Python and Go mark the job of a declared schedule.
-const DECLARED: &str = "declared-in-code";
 
 /// The arguments of `schedule`.
 #[derive(Args, Debug)]

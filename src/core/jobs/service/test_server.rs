@@ -3,14 +3,12 @@
 use crate::core::jobs::cron::Timetable;
 use crate::core::jobs::queue::Queues;
 use crate::core::jobs::service::{Cluster, Service};
-use crate::model::operation::work::{Content, Occurrence};
+use crate::model::operation::work::{Content, DECLARED, Occurrence};
 use crate::model::operation::{Command, InternalOp, Operation};
 use crate::model::types::Instant;
 
 /// For how many of its times a schedule fires at once. A test that skips a month must not drown in a job for each minute.
 const MOST_FIRINGS: usize = 100;
-/// The header with which the libraries mark a schedule that is in an app's code.
-const DECLARED: &str = "declared-in-code";
 /// The length of a tick, in milliseconds.
 const TICK: u64 = 1_000;
 

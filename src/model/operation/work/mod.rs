@@ -34,6 +34,7 @@ pub use self::flow::{
 };
 pub use self::overrides::{Overrides, SettingSet};
 pub use self::past::{Past, Source};
+pub(crate) use self::schedule::DECLARED;
 pub(super) use self::schedule::time;
 pub use self::schedule::{Occurrence, Schedule, Skips};
 pub use self::signal::{Mailbox, Signal, SignalWait, WaitFor};

@@ -96,7 +96,7 @@ impl Testing for TestingService {
                 "a test server lists up to 100,000 jobs with 256 MiB: run such a load on a cluster",
             )
         })?;
-        let next_page_token = is_more.then(|| (from + page.len()).to_string()).unwrap_or_default();
+        let next_page_token = if is_more { (from + page.len()).to_string() } else { String::new() };
         let jobs = page.into_iter().map(listed).collect();
         Ok(Response::new(ListJobsResponse { jobs, next_page_token }))
     }

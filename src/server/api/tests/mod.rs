@@ -77,6 +77,7 @@ impl Edge {
                 handle,
                 backups,
                 super::Settings {
+                    test_start: None,
                     durability: Durability::Fsync,
                     memory: u64::MAX,
                     replication: tokio::runtime::Handle::current(),
