@@ -28,25 +28,25 @@ const shared = (path) => `// @ts-ignore: only types come from the ES module\nexp
 put("cjs/index.d.ts", shared("../index.js"));
 put("cjs/testing/fake.d.ts", shared("../../testing/fake.js"));
 
-// The worker's second thread gets its code as a text, because a bundle has no file for it.
-const modules = new Map();
-function collect(name) {
-  if (modules.has(name)) return;
+// A second thread gets its code as a text, because a bundle has no file for it.
+function collect(name, modules = new Map()) {
+  if (modules.has(name)) return modules;
   modules.set(name, "");
   const code = readFileSync(`${dist}/cjs/${name}`, "utf8").replace(/\brequire\("(\.[^"]+)"\)/g, (_, path) => {
     const other = posix.join(name, "..", path);
-    collect(other);
+    collect(other, modules);
     return `load("${other}")`;
   });
-  modules.set(name, `"${name}"(exports) {\n${code}\n}`);
+  return modules.set(name, `"${name}"(exports) {\n${code}\n}`);
 }
-collect("worker/thread.js");
-const code = JSON.stringify(`const modules = {${[...modules.values()].join(",\n")}};
+for (const folder of ["worker", "testing"]) {
+  const code = JSON.stringify(`const modules = {${[...collect(`${folder}/thread.js`).values()].join(",\n")}};
 const loaded = {};
 function load(name) {
   if (!loaded[name]) modules[name]((loaded[name] = {}));
   return loaded[name];
 }
-load("worker/thread.js");`);
-put("worker/thread-code.js", `export const THREAD_CODE = ${code};`);
-put("cjs/worker/thread-code.js", `exports.THREAD_CODE = ${code};`);
+load("${folder}/thread.js");`);
+  put(`${folder}/thread-code.js`, `export const THREAD_CODE = ${code};`);
+  put(`cjs/${folder}/thread-code.js`, `exports.THREAD_CODE = ${code};`);
+}

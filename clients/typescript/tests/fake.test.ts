@@ -1,15 +1,41 @@
-// tests/scripted/go/test_fakes.py compares each setting and option with a cluster. These tests add tasks and a worker.
-
 import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { test } from "node:test";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterEach, test } from "node:test";
+import { fileURLToPath } from "node:url";
 import { Reject, Snooze } from "ftqueue";
 import { Fake } from "ftqueue/testing";
-import { newApp } from "./support.ts";
+import { BINARY, newApp, scratch, until } from "./support.ts";
 
-function faked() {
-  const made = newApp();
-  return { ...made, fake: new Fake(made.app) };
+const fakes: Fake[] = [];
+afterEach(() => {
+  for (const fake of fakes.splice(0)) fake.close();
+});
+
+function faked(made = newApp()) {
+  const fake = new Fake(made.app);
+  fakes.push(fake);
+  return { ...made, fake };
+}
+
+/** A fake that starts with these variables. */
+function fakedWith(variables: NodeJS.ProcessEnv) {
+  const { env } = process;
+  process.env = { ...env, ...variables };
+  try {
+    return faked();
+  } finally {
+    process.env = env;
+  }
+}
+
+/** A shell script with the name ftqueue, and its folder. */
+function program(script: string) {
+  const folder = scratch();
+  writeFileSync(join(folder, "ftqueue"), `#!/bin/sh\n${script}`, { mode: 0o755 });
+  return { folder, file: join(folder, "ftqueue") };
 }
 
 test("a rate per group follows the fake's clock", async () => {
@@ -89,25 +115,18 @@ test("a job that hangs fails, and the next one runs", async () => {
   assert.equal((await next.status(ids[1])).state, "gone");
 });
 
-for (const [cron, from, span, expected] of [
-  ["@every 1h30m", "01-01T00:10", "3h", "01-01T01:30 01-01T03:00"],
-  ["@every 1d12h", "01-01T00:10", "3d", "01-02T12:00 01-04T00:00"],
-  ["0 0 L * *", "01-15T00:00", "50d", "01-31T00:00 02-28T00:00"],
-  ["0 9 13 * FRI#1", "01-01T00:00", "40d", "01-04T09:00 01-13T09:00 02-01T09:00"],
-  ["TZ=Europe/Berlin 30 2 * * *", "03-30T00:00", "3d", "03-30T01:30 03-31T01:00 04-01T00:30"],
-  ["TZ=Europe/Berlin 30 2 * * *", "10-27T00:00", "2d", "10-27T00:30 10-28T01:30"],
-  ["TZ=Europe/Berlin 30 * * * *", "10-27T00:00", "2h", "10-27T00:30 10-27T01:30"],
-] as const) {
-  test(`the fake's clock fires ${cron} after ${from}`, async ({ mock }) => {
-    mock.method(Date, "now", () => Date.parse(`2030-${from}Z`));
-    const { app } = newApp();
-    const [fake, times] = [new Fake(app), [] as unknown[]];
-    app.task("task", (_, job) => times.push(job.item.dueTime?.toISOString().slice(5, 16))).schedule(cron, {});
-    fake.advance(span);
-    await fake.run();
-    assert.equal(times.join(" "), expected);
-  });
-}
+test("a schedule fires at each of its times, in its zone", async () => {
+  const { app, fake } = faked();
+  const times: number[] = [];
+  const task = app.task("task", (_, job) => times.push(Number(job.item.dueTime)));
+  task.schedule("30 2 * * *", {}, { timeZone: "Asia/Tokyo" });
+  fake.advance("3d");
+  assert.equal(fake.sent(task).length, 3);
+  await fake.run();
+  const [first = 0] = times;
+  assert.match(new Date(first).toISOString(), /T17:30:00.000Z/);
+  assert.deepEqual(times, [first, first + 86_400_000, first + 2 * 86_400_000]);
+});
 
 test("a key skips the fake's firings, and they have a bound", () => {
   const { app, fake } = faked();
@@ -165,3 +184,138 @@ for (const state of ["waiting", "running", "dead"]) {
     assert.deepEqual([children.skipped, children.removed], state === "dead" ? [0, 1] : [1, 0]);
   });
 }
+
+test("a run for some days passes each wait, and no more", async () => {
+  const { app, fake } = faked();
+  const seen: string[] = [];
+  const flow = app.task("flow", async (_, job) => {
+    for (const days of [3, 4, 5]) {
+      await job.sleep(`${days}d`);
+      await job.step(`after ${days}`, () => seen.push(`slept ${days}`));
+    }
+  });
+  const note = app.task("note", ({ text }: { text: string }) => seen.push(text));
+  const id = await flow.send({});
+  for (const delay of ["5d", "289h", "20d"] as const) await note.send({ text: delay }, { delay });
+  await fake.run({ for: "12d" });
+  assert.deepEqual([seen.splice(0), (await flow.status(id)).state], [["slept 3", "5d", "slept 4", "slept 5"], "gone"]);
+  // The clock moves by the whole time, also after the last job.
+  await fake.run({ for: "191h" });
+  assert.deepEqual(seen.splice(0), ["289h"]);
+  await fake.run({ for: "1h" });
+  assert.deepEqual(seen, ["20d"]);
+});
+
+test("a run for some time runs each firing, and follows retries and rates", async () => {
+  const { app, fake } = faked();
+  const runs = { tick: 0, flaky: 0, slow: 0 };
+  app.queue("slow", { rate: { count: 1, period: "1h" } });
+  app.task("tick", () => runs.tick++, { key: "one" }).schedule("@every 1m", {});
+  await app.task("flaky", () => assert(++runs.flaky === 5)).send({});
+  await app.task("slow", () => runs.slow++, { queue: "slow" }).sendMany([{}, {}, {}, {}]);
+  await fake.run({ for: "150m", throwErrors: false });
+  assert.deepEqual(runs, { tick: 150, flaky: 5, slow: 3 });
+});
+
+test("a run for some time ends at a job's error, and leaves the clock there", async () => {
+  const { app, fake } = faked();
+  await app.task("fail", () => Promise.reject(new Reject("no"))).send({}, { delay: "1h" });
+  const later = app.task("later", () => {});
+  const id = await later.send({}, { delay: "2h" });
+  await assert.rejects(fake.run({ for: "1d" }), Reject);
+  assert.equal((await later.status(id)).state, "delayed");
+  await assert.rejects(fake.run({ for: -1 }), /for: -1 is no duration/);
+});
+
+test("an event and a failure reach their tasks before any run", async () => {
+  const made = newApp();
+  const book = made.app.task("book", () => {}, { topics: ["order.*"], queue: "ledger" });
+  const ship = made.app.task("ship", () => {}, { onFailure() {} });
+  const { app, queue, fake } = faked(made);
+  assert.equal(await app.publish("order.paid", { order: 7 }), 1);
+  assert.deepEqual(
+    [fake.sent(book), fake.published("order.paid"), fake.published("order")],
+    [[{ order: 7 }], [{ order: 7 }], []],
+  );
+  await ship.cancel(await ship.send({}));
+  assert.deepEqual([fake.sent(ship), (await app.client.call("GetQueue", { queue })).queue.ready], [[{}], 1n]);
+});
+
+test("a job counts as sent once, wherever it moves", async () => {
+  const { app, queue, fake } = faked();
+  app.queue(queue, { deadQueue: "failed" });
+  const task = app.task("task", (_, job) => assert(job.item.moveTime), { maxAttempts: 1, keepResult: "1h" });
+  const id = await task.send({ n: 1 });
+  await fake.run({ throwErrors: false });
+  assert.equal(await task.retry(id), 1);
+  await fake.run();
+  assert.deepEqual(fake.sent(task), [{ n: 1 }]);
+});
+
+test("sent has all pages, in the order of the sends, also of one in flight and after a close", async () => {
+  const { app, fake } = faked();
+  const task = app.task<{ n: number; text: string }>("task");
+  const inputs = Array.from({ length: 6 }, (_, n) => ({ n, text: "x".repeat(900_000) }));
+  const sending = Promise.all(inputs.map((args) => task.send(args)));
+  assert.deepEqual(fake.sent(task), inputs);
+  fake.close();
+  assert.deepEqual([fake.sent(task), (await sending).length], [inputs, 6]);
+  await assert.rejects(fake.run(), /the fake is closed/);
+});
+
+test("a job's signal has aborted when its cancel returns", async () => {
+  const { app, fake } = faked();
+  let isAborted = false;
+  const task = app.task("task");
+  task.handle(async (_, job) => {
+    await task.cancel(job.id);
+    isAborted = job.signal.aborted;
+  });
+  await task.send({});
+  await fake.run();
+  assert(isAborted);
+});
+
+test("a worker that outlasts its fake calls no other cluster", async () => {
+  const made = newApp();
+  const calls: string[] = [];
+  made.app.client.call = async (method) => assert.fail(`${calls.push(method)}`);
+  const { app, fake } = faked(made);
+  await app.task("task", () => fake.close()).send({});
+  await assert.rejects(fake.run(), /the fake is closed/);
+  assert.deepEqual(calls, []);
+});
+
+test("a Receive that waits holds up no send", async () => {
+  const { app, queue } = faked();
+  const receiving = app.client.call("Receive", { queues: [queue], wait: "50s" });
+  await app.task("task").send({});
+  assert.equal((await receiving).items.length, 1);
+});
+
+test("the server stops at a close, and with a process that has not closed it", async () => {
+  const TMPDIR = scratch();
+  const { fake } = fakedWith({ TMPDIR });
+  assert.equal(readdirSync(TMPDIR).length, 1);
+  fake.close();
+  await until("the server has removed its directory", () => !readdirSync(TMPDIR).length);
+  const code = 'new (await import("ftqueue/testing")).Fake(new (await import("ftqueue")).App())';
+  const options = { cwd: fileURLToPath(new URL("..", import.meta.url)), env: { ...process.env, TMPDIR }, timeout: 90_000 };
+  assert.equal(spawnSync(process.execPath, ["--input-type=module", "--eval", code], options).status, 0);
+  await until("the second server has removed its directory", () => !readdirSync(TMPDIR).length);
+});
+
+test("a program that is missing or too old is explained", () => {
+  assert.throws(() => fakedWith({ FTQUEUE_BINARY: "", PATH: scratch() }), /needs the program ftqueue.*ENOENT.*cargo install/);
+  const { folder } = program("echo 'error: unrecognized subcommand' >&2; exit 2");
+  assert.throws(() => fakedWith({ FTQUEUE_BINARY: "", PATH: folder }), /status 2: error: unrecognized subcommand\n.*too old/);
+});
+
+test("a server that dies fails the run with its last words", async () => {
+  const { file } = program(`echo $$ >"$0.pid"; echo 'last words' >&2; exec '${BINARY}' "$@"`);
+  const { app, fake } = fakedWith({ FTQUEUE_BINARY: file, TMPDIR: scratch() });
+  const task = app.task("task", () => process.kill(Number(readFileSync(`${file}.pid`, "utf8")), "SIGKILL"));
+  await task.send({});
+  await assert.rejects(fake.run(), /has ended with SIGKILL: last words$/);
+  assert.throws(() => fake.sent(task), /last words/);
+});

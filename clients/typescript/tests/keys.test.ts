@@ -83,8 +83,7 @@ for (const pattern of ["new", "*"]) {
       assert.deepEqual([...states, await index.result({ key: "8" }, NOW)], ["dead", "done", "gone", "indexed"]);
       await run();
     }
-    // The fake cannot move a dead letter back.
-    assert.equal(await index.retry(SEVEN).catch(({ reason }) => (reason === "METHOD_UNKNOWN" ? 1 : reason)), 1);
+    assert.equal(await index.retry(SEVEN), 1);
   });
 
   onBoth(`a subscriber of ${pattern} changes jobs without the permission read`, async (app) => {

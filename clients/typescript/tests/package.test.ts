@@ -6,7 +6,7 @@ import { mkdirSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { scratch, startCluster } from "./support.ts";
+import { BINARY, scratch, startCluster } from "./support.ts";
 
 const source = fileURLToPath(new URL("..", import.meta.url));
 const { OLD_TOOLS, DEBIAN_NODE, PATH } = process.env;
@@ -15,7 +15,7 @@ const project = scratch();
 
 function attempt(command: string, files: Record<string, string> = {}, cwd = project) {
   for (const [name, text] of Object.entries(files)) writeFileSync(join(cwd, name), text);
-  const env = { PATH, HOME: project, FTQUEUE_ENDPOINTS: endpoints.join() };
+  const env = { PATH, HOME: project, FTQUEUE_BINARY: BINARY, FTQUEUE_ENDPOINTS: endpoints.join() };
   return spawnSync("sh", ["-ec", command], { cwd, env, encoding: "utf8", timeout: 200_000 });
 }
 
@@ -46,6 +46,14 @@ test("Jest runs jobs on the fake and on a cluster", () => {
       await (fake ? fake.run() : app.run({ untilEmpty: true }));
       expect(await task.result(id)).toStrictEqual(args);
       app.client.close();
+    }, 90_000);
+    test("with fake timers", async () => {
+      jest.useFakeTimers();
+      const app = new App();
+      const [task, fake] = [app.task("echo"), new Fake(app)];
+      await task.send({ at: new Date(7) });
+      expect(fake.sent(task)).toStrictEqual([{ at: new Date(7) }]);
+      fake.close();
     }, 90_000);`;
   const flags = `--runInBand --transform={} --cacheDirectory=${scratch()}`;
   run(`NODE_PATH=${DEBIAN_NODE} node -r ./debian.js ${DEBIAN_NODE}/jest/bin/jest.js ${flags}`, {
@@ -68,6 +76,19 @@ for (const [format, file] of Object.entries({ esm: "worker.mjs", cjs: "worker.cj
     const flags = `--bundle --minify --keep-names --platform=node --format=${format} --outfile=${alone}/${file}`;
     run(`${OLD_TOOLS}/bin/esbuild entry.mjs ${flags}`, { "entry.mjs": worker });
     assert.match(run(`node ${file}`, {}, alone), /^error: Error: on purpose; at .*guilty/m);
+  });
+
+  test(`a fake runs in one file of the format ${format}, and lets Node end without a close`, () => {
+    const program = `
+      import { App } from "ftqueue";
+      import { Fake } from "ftqueue/testing";
+      const app = new App();
+      const [task, fake] = [app.task("print", ({ n }) => console.log(n)), new Fake(app)];
+      task.send({ n: 7 }, { delay: "1h" }).then(() => fake.run({ for: "1h" }));`;
+    const alone = scratch();
+    const flags = `--bundle --minify --platform=node --format=${format} --outfile=${alone}/${file}`;
+    run(`${OLD_TOOLS}/bin/esbuild entry.mjs ${flags}`, { "entry.mjs": program });
+    assert.equal(run(`node ${file}`, {}, alone), "7\n");
   });
 }
 

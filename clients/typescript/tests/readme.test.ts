@@ -5,7 +5,7 @@ import { existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { owned, scratch, startCluster } from "./support.ts";
+import { BINARY, owned, scratch, startCluster } from "./support.ts";
 
 const source = fileURLToPath(new URL("..", import.meta.url));
 const readme = readFileSync(join(source, "README.md"), "utf8");
@@ -16,6 +16,7 @@ test("the README's examples run from the installed archive, on a secured cluster
   const env = {
     PATH: process.env.PATH,
     HOME: cwd,
+    FTQUEUE_BINARY: BINARY,
     npm_config_offline: "true",
     npm_config_update_notifier: "false",
     FTQUEUE_ENDPOINTS: endpoints.join(),

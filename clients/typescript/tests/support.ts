@@ -13,7 +13,7 @@ import { App, type AppOptions, Client, type ClientOptions } from "ftqueue";
 import { Fake } from "ftqueue/testing";
 
 export const BINARY = process.env.FTQUEUE_BINARY ?? "ftqueue";
-for (const name of Object.keys(process.env)) if (name.startsWith("FTQUEUE_")) delete process.env[name];
+for (const name of Object.keys(process.env)) if (/^FTQUEUE_(?!BINARY$)/.test(name)) delete process.env[name];
 // The test runner sends it at its timeout. An exit also ends the owned processes.
 process.on("SIGTERM", () => process.exit(1));
 
@@ -53,9 +53,10 @@ export function bothWays(options: AppOptions) {
       const { app, log } = newApp(options);
       return check(app, () => app.run({ untilEmpty: true, concurrency: 1 }), log);
     });
-    test(`${name}, on the fake`, () => {
+    test(`${name}, on the fake`, (context) => {
       const { app, log } = newApp(options);
       const fake = new Fake(app);
+      context.after(() => fake.close());
       return check(app, () => fake.run({ throwErrors: false }), log);
     });
   };

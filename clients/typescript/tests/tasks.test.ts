@@ -1,4 +1,4 @@
-// Each of these runs on a replica and on the fake, so that the two cannot drift apart.
+// Each of these runs on a replica and on the fake.
 
 import assert from "node:assert/strict";
 import { App, CallError, isWait, type Job, JobFailed, NoResult, Reject, Retry, Snooze, type Task } from "ftqueue";

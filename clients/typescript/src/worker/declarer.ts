@@ -91,9 +91,8 @@ export class Declarer {
 
   /** Throws what a Receive would for a lack of `work`. No job has this id, so the calls change nothing. */
   async #checkPermission(signal: AbortSignal): Promise<void> {
-    // The fake has no permissions, and no calls by id.
     for (const queue of this.queues)
-      await this.app.client.call("Renew", { queue, ids: [2n ** 63n] }, { signal }).catch(ignore("NOT_FOUND", "UNIMPLEMENTED"));
+      await this.app.client.call("Renew", { queue, ids: [2n ** 63n] }, { signal }).catch(ignore("NOT_FOUND"));
   }
 
   /** A queue can be deleted, or another release declared. */

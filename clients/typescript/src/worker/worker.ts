@@ -79,15 +79,27 @@ const OPTIONS = [
   "health",
 ];
 
-/** The app, with calls that end at the signal. In an outage they would keep the process alive until their timeouts. */
-function endingWith(app: Registry, signal: AbortSignal): Registry {
-  const client: Caller = {
-    call: (method, request, options) => app.client.call(method, request, { signal, ...options }),
-    close() {},
-  };
+/** The app, with another client. */
+export function withClient(app: Registry, client: Caller): Registry {
   // Its methods use private fields, so they need the app itself.
   const bound = (value: unknown) => (typeof value === "function" ? value.bind(app) : value);
   return new Proxy(app, { get: (_, name) => (name === "client" ? client : bound(Reflect.get(app, name))) });
+}
+
+/** The app, with calls that end at the signal. In an outage they would keep the process alive until their timeouts. */
+function endingWith(app: Registry, signal: AbortSignal): Registry {
+  return withClient(app, {
+    call: (method, request, options) => app.client.call(method, request, { signal, ...options }),
+    close() {},
+  });
+}
+
+/** What the fake of tests adds to a worker. */
+interface Fixture {
+  /** Gets the error of each attempt that fails. */
+  onError(error: unknown): void;
+  /** Is asked when `untilEmpty` would end the worker. Returns whether it has made a job of these queues ready. */
+  findsMore(queues: readonly string[]): boolean;
 }
 
 /** When to receive, and how to end. */
@@ -126,7 +138,7 @@ export class Worker {
   constructor(
     private readonly app: Registry,
     private readonly options: WorkOptions,
-    private readonly onError?: (error: unknown) => void,
+    private readonly fixture?: Fixture,
   ) {
     checkOptions(options, OPTIONS);
     if (typeof options.queues === "string") throw new TypeError("queues must be an array");
@@ -218,6 +230,11 @@ export class Worker {
   #stuckError(): Error {
     const tasks = [...new Set(Array.from(this.#stuck, ({ task }) => task?.name))].join(", ");
     return new Error(`functions ignore job.signal, in the tasks ${tasks}: only the end of the process stops them`);
+  }
+
+  /** The leases of the jobs that it holds. */
+  get leases(): bigint[] {
+    return [...this.#held.keys()];
   }
 
   /** Stops the job that has this lease, if this worker holds it. */
@@ -314,7 +331,7 @@ export class Worker {
       else for (const attempt of attempts) void this.#start(attempt);
       if (items?.length === 0 && this.options.untilEmpty) {
         const isHeldBack = open.length < this.#queues.length;
-        if (wasIdle && !isHeldBack) return;
+        if (wasIdle && !isHeldBack && !this.fixture?.findsMore(this.#queues)) return;
         if ((this.#held.size || isHeldBack) && !acks.length) await within(POLL, this.#changed.promise);
       }
     }
@@ -428,7 +445,7 @@ export class Worker {
       const thrown = readable(caught);
       const isLost = attempt.hasFlow && causes(thrown).some((cause) => is(cause, "LEASE_LOST"));
       const error = attempt.stopped ?? (isLost ? new Stop("lost") : await this.#excused(attempt, thrown));
-      if (!(error instanceof Wait)) this.onError?.(error);
+      if (!(error instanceof Wait)) this.fixture?.onError(error);
       if (isFault(error)) this.#pace.failed(attempt.item);
       // With one slot, each attempt of such a job would end another worker.
       const hasHung = attempt.item.attempts > 1 && attempt.item.lastError.includes(STILL_RUNS);
