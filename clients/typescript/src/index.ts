@@ -9,13 +9,13 @@ export { Outbox, type OutboxOptions, type OutboxSendOptions, type Query, type Tr
 export type { Inputs, Joined, JoinOptions, SpawnOptions } from "./tasks/children.js";
 export type { Drift } from "./tasks/drift.js";
 export { isWait, Reject, Retry, Snooze } from "./tasks/endings.js";
-export type { Failure, FailureHandler } from "./tasks/failure.js";
+export type { Failure } from "./tasks/failure.js";
 export type { JobOptions, SendOptions } from "./tasks/items.js";
-export type { Job } from "./tasks/job.js";
-export type { Hook, Logger, Send } from "./tasks/registry.js";
+export type { Hook } from "./tasks/registry.js";
 export { JobFailed, type JobRef, NoResult, type ResultOptions, type Status } from "./tasks/results.js";
+export type { Logger, Send } from "./tasks/sender.js";
 export type { QueueSettings } from "./tasks/settings.js";
 export { Signal, type SignalOptions, type WaitOptions, WaitTimeout } from "./tasks/signal.js";
-export type { Handler, Task, TaskOptions } from "./tasks/task.js";
+export type { FailureHandler, Handler, Job, Task, TaskOptions } from "./tasks/task.js";
 export type { Duration } from "./time.js";
 export type { WorkOptions } from "./worker/worker.js";

@@ -14,17 +14,31 @@ function level(path: string): number {
   return found;
 }
 
+const withoutEnding = (path: string) => path.replace(/(\.d)?\.[cm]?[jt]s$/, "");
+const files = readdirSync(source, { recursive: true, encoding: "utf8" }).filter((name) => /\.[cm]?ts$/.test(name));
+const imports = files.flatMap((file) =>
+  Array.from(readFileSync(join(source, file), "utf8").matchAll(/\b(?:from|import|require)[ (]"(\.[^"]*)"/g), ([, to = ""]) => ({
+    file: withoutEnding(file),
+    target: withoutEnding(join(dirname(file), to)),
+  })),
+);
+
 test("the folders of src import in one direction, also for types", () => {
-  const files = readdirSync(source, { recursive: true, encoding: "utf8" }).filter((name) => /\.[cm]?ts$/.test(name));
-  const imports = files.flatMap((file) =>
-    Array.from(readFileSync(join(source, file), "utf8").matchAll(/\b(?:from|import|require)[ (]"(\.[^"]*)"/g), ([, to = ""]) => ({
-      file,
-      target: join(dirname(file), to),
-    })),
-  );
   assert(imports.length > files.length, "the pattern finds the imports");
   assert.deepEqual(
     imports.filter(({ file, target }) => level(target) > level(file)),
     [],
   );
+});
+
+test("no files of src import each other in a circle, also for types", () => {
+  const [known, cleared] = [files.map(withoutEnding), new Set<string>()];
+  function visit(file: string, path: string[]): void {
+    assert(known.includes(file), `${path.at(-1)} imports ${file}, which is not there`);
+    assert(!path.includes(file), `a circle: ${[...path.slice(path.indexOf(file)), file].join(" > ")}`);
+    if (cleared.has(file)) return;
+    for (const { target } of imports.filter((it) => it.file === file)) visit(target, [...path, file]);
+    cleared.add(file);
+  }
+  for (const file of known) visit(file, []);
 });

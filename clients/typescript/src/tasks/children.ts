@@ -7,7 +7,7 @@ import { differingField, InputCheck, numbered } from "./inputs.js";
 import { cut, type JobOptions, LABEL, MAX_BYTES, MAX_SAVED, type Outgoing, Parcel } from "./items.js";
 import { readObject } from "./json.js";
 import type { Log } from "./log.js";
-import type { Registry } from "./registry.js";
+import type { Sender } from "./sender.js";
 import { prepared } from "./sending.js";
 import { type Revive, revived, unwrap } from "./values.js";
 
@@ -62,7 +62,7 @@ export class Children {
   #mustKeepResults = false;
 
   constructor(
-    private readonly app: Registry,
+    private readonly app: Sender,
     private readonly log: Log,
   ) {}
 

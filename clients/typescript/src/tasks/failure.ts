@@ -1,10 +1,9 @@
 // Failure handlers. The cluster makes one job of the task NAME.on_failure for each death.
 
+import type { Item } from "../generated/api.js";
 import { Reject } from "./endings.js";
 import { argumentsOf, BATCH } from "./items.js";
-import type { Job } from "./job.js";
-import type { TaskOptions } from "./task.js";
-import { revived } from "./values.js";
+import { type Revive, revived } from "./values.js";
 
 export const ON_FAILURE = ".on_failure";
 const CAUSES = { CAUSE_FAILED: "failed", CAUSE_EXPIRED: "expired", CAUSE_CANCELLED: "cancelled" } as const;
@@ -22,16 +21,14 @@ export interface Failure {
   attempts: number;
 }
 
-/**
- * Runs as a job of its own, so it is retried, and can have steps and follow-ups.
- * `args` is `undefined` if the dead job's arguments do not fit: `job.item.body` has them. Those of a batch have no `results`.
- */
-export type FailureHandler<A> = (failure: Failure, args: A | undefined, job: Job) => unknown;
-
-export function runHandler<A>(handler: FailureHandler<A>, { parse, revive }: TaskOptions<A>, job: Job): unknown {
-  const { failure, headers } = job.item;
+/** The death that the job of a handler reports, and the dead job's arguments if they fit. */
+export function readFailure<A>(
+  item: Item,
+  { parse, revive }: { parse?(args: unknown): A; revive?: Revive },
+): [Failure, A | undefined] {
+  const { failure, headers } = item;
   if (!failure) throw new Reject("only the cluster can start a failure handler");
-  let args: unknown = argumentsOf(job.item);
+  let args: unknown = argumentsOf(item);
   try {
     if (args && headers[BATCH]) args = { ...args, results: [] };
     args = revived(args, revive);
@@ -39,5 +36,5 @@ export function runHandler<A>(handler: FailureHandler<A>, { parse, revive }: Tas
   } catch {
     args = undefined;
   }
-  return handler({ ...failure, cause: CAUSES[failure.cause ?? "CAUSE_FAILED"] ?? "failed" }, args as A | undefined, job);
+  return [{ ...failure, cause: CAUSES[failure.cause ?? "CAUSE_FAILED"] ?? "failed" }, args as A | undefined];
 }

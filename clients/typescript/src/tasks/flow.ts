@@ -6,7 +6,7 @@ import { type Entry, keep, kept, OTHER_CODE, title } from "./checkpoint.js";
 import { Children } from "./children.js";
 import { Misfit, nextOfferOfSignal, Wait } from "./endings.js";
 import { type Host, Log } from "./log.js";
-import type { Registry } from "./registry.js";
+import type { Sender } from "./sender.js";
 import { plainValue, type Signal, tooLate, typedValue, WaitTimeout } from "./signal.js";
 
 export class Flow {
@@ -17,7 +17,7 @@ export class Flow {
   readonly #unread: Set<Sent>;
 
   constructor(
-    app: Registry,
+    app: Sender,
     private readonly host: Host,
   ) {
     this.log = new Log(app, host);

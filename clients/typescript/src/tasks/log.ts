@@ -8,8 +8,8 @@ import { type Checkpoint, type Entry, OTHER_CODE, readCheckpoint, title, writeCh
 import { codeVersion } from "./code.js";
 import { firstDue, isWait, Misfit, nextOffer, nextTurn, offerAfter, Reject, refused, Snooze, Wait } from "./endings.js";
 import { MAX_SAVED } from "./items.js";
-import type { Registry } from "./registry.js";
 import { Saver } from "./saver.js";
+import type { Sender } from "./sender.js";
 import { tooLate } from "./signal.js";
 
 const LONGEST_SNOOZE = 10_000;
@@ -57,7 +57,7 @@ export class Log {
   #since = performance.now();
 
   constructor(
-    app: Registry,
+    app: Sender,
     readonly host: Host,
   ) {
     this.saver = new Saver(app.client, host.item, host.signal, (call) => host.untimed(call));

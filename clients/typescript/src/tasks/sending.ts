@@ -5,7 +5,7 @@ import type { NewItemInput } from "../generated/api.js";
 import { millis } from "../time.js";
 import { Mistake } from "./endings.js";
 import { MAX_BYTES, type Outgoing, TOO_LARGE } from "./items.js";
-import type { Registry } from "./registry.js";
+import type { Sender } from "./sender.js";
 
 /** The headers of W3C, Zipkin, Jaeger, OpenTracing, X-Ray, Google, Datadog and Sentry. */
 const OF_TRACE = /trace|baggage|^b3$|^x-b3-|^uberctx-|^x-datadog-/i;
@@ -14,7 +14,7 @@ const OF_TRACE = /trace|baggage|^b3$|^x-b3-|^uberctx-|^x-datadog-/i;
 const unhooked = new WeakMap<NewItemInput, Record<string, string>>();
 
 /** Throws `Mistake` if the job would be lost. */
-export function refuseMistakes(app: Registry, { queue, topic, item, mistake }: Outgoing): void {
+export function refuseMistakes(app: Sender, { queue, topic, item, mistake }: Outgoing): void {
   const refusal = (why: string) => new Mistake(`cannot send '${topic ?? item.headers.task}': ${why}`);
   if (mistake) throw refusal(mistake);
   const ahead = item.dueTime ? +item.dueTime - Date.now() : millis(item.delay ?? 0);
@@ -27,7 +27,7 @@ export function refuseMistakes(app: Registry, { queue, topic, item, mistake }: O
 }
 
 /** Checks a job that is about to be sent, and lets the hooks add their headers to it. */
-export function prepared(app: Registry, outgoing: Outgoing, idempotencyKey?: string): Outgoing {
+export function prepared(app: Sender, outgoing: Outgoing, idempotencyKey?: string): Outgoing {
   refuseMistakes(app, outgoing);
   const { queue, topic, item } = outgoing;
   const { headers } = item;

@@ -2,7 +2,7 @@
 
 import type { ChildProcess } from "node:child_process";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
-import type { Logger } from "../tasks/registry.js";
+import type { Logger } from "../tasks/sender.js";
 import { noteSubprocess } from "./marks.js";
 
 const CHANNEL = "child_process";

@@ -5,7 +5,7 @@ import type { ReleaseRequest } from "../generated/api.js";
 import { OTHER_CODE } from "../tasks/checkpoint.js";
 import { causes, Misfit, Mistake, nextOffer, Reject, Retry, Snooze, Wait } from "../tasks/endings.js";
 import { cut, oneLine } from "../tasks/items.js";
-import type { Logger } from "../tasks/registry.js";
+import type { Logger } from "../tasks/sender.js";
 import { LONGEST_DELAY, MINUTE } from "../time.js";
 import { type Attempt, Stop } from "./attempt.js";
 

@@ -1,5 +1,5 @@
 import type { Item } from "../generated/api.js";
-import type { Logger } from "../tasks/registry.js";
+import type { Logger } from "../tasks/sender.js";
 
 // How many different jobs must fail in a row. One that fails again says nothing new about the worker.
 const SUSPICIOUS = 3;
