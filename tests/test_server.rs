@@ -90,16 +90,39 @@ async fn a_schedule_that_no_worker_serves_neither_floods_nor_slows_a_long_run() 
 }
 
 #[tokio::test]
-async fn a_due_time_and_its_expiry_count_from_the_clock_of_the_test() {
-    for ahead in [DAY, 400 * DAY] {
+async fn a_due_time_is_a_date_however_far_the_clock_has_moved() {
+    for ahead in [Duration::ZERO, 400 * DAY] {
         let server = server();
         server.advance(ahead).await.unwrap();
-        let job = NewJob::new("x").due_time(SystemTime::now() + DAY).ttl(DAY);
+        let job = NewJob::new("x").due_time(SystemTime::now() + ahead + DAY).ttl(DAY);
         server.client().send_jobs("q", [job]).await.unwrap();
         for state in [ItemState::Delayed, ItemState::Ready, ItemState::Dead] {
             assert_eq!(states(&server).await, [state]);
             server.advance(DAY).await.unwrap();
         }
+    }
+}
+
+#[tokio::test]
+async fn jobs_with_the_same_due_time_keep_their_order() {
+    let (server, due) = (server(), SystemTime::now() + DAY);
+    for _ in 0..20 {
+        server.client().send_jobs("q", [NewJob::new("x").due_time(due)]).await.unwrap();
+    }
+    server.advance(DAY).await.unwrap();
+    let all = server.client().receive_jobs(&["q"], ReceiveOptions::default().max_items(20)).await;
+    assert!(all.unwrap().answer.jobs.iter().map(|job| job.id).eq(1..=20));
+}
+
+#[tokio::test]
+async fn only_the_first_declaration_of_a_schedule_holds_from_the_start() {
+    let server = server();
+    server.advance(3 * DAY).await.unwrap();
+    for cron in ["@daily", "@hourly"] {
+        let schedule = NewSchedule::new(cron, NewJob::new("x").header("declared-in-code", "1"));
+        server.client().set_schedule("q", "s", schedule).await.unwrap();
+        assert_eq!(server.sent("q").await.unwrap().len(), 3);
+        server.client().delete_schedule("q", "s").await.unwrap();
     }
 }
 

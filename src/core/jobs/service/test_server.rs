@@ -3,7 +3,7 @@
 use crate::core::jobs::cron::Timetable;
 use crate::core::jobs::queue::Queues;
 use crate::core::jobs::service::{Cluster, Service};
-use crate::model::operation::work::{Content, DECLARED, Occurrence};
+use crate::model::operation::work::{DECLARED, Occurrence, Schedule};
 use crate::model::operation::{Command, InternalOp, Operation};
 use crate::model::types::Instant;
 
@@ -12,24 +12,19 @@ const MOST_FIRINGS: usize = 100;
 /// The length of a tick, in milliseconds.
 const TICK: u64 = 1_000;
 
-/// All times are milliseconds since 1970.
+/// All are milliseconds, and its times count from 1970.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct TestClock {
     /// What it showed at first.
     start: u64,
     now: u64,
-    /// What the machine's clock shows.
-    real: u64,
+    /// How much real time has passed since the start.
+    elapsed: u64,
 }
 
 impl TestClock {
     pub(super) fn at(start: u64) -> Self {
-        Self { start, now: start, real: start }
-    }
-
-    /// From when a new schedule with this job fires. In production, workers have declared theirs long ago. A test runs its worker last.
-    pub(super) fn start_of(self, job: &Content) -> u64 {
-        if job.headers().iter().any(|(name, _)| *name == DECLARED) { self.start } else { self.now }
+        Self { start, now: start, elapsed: 0 }
     }
 }
 
@@ -44,11 +39,19 @@ impl Service {
         self.test_clock.map(|clock| clock.now).or_else(|| cluster.time_of_call(now))
     }
 
+    /// From when a test server fires a schedule that is set now. In production, workers have declared theirs long ago. A test
+    /// runs its worker last.
+    pub(super) fn start_in_test(&self, queue: &str, schedule: &Schedule) -> Option<u64> {
+        let clock = self.test_clock?;
+        let is_declared = schedule.item.headers().iter().any(|(name, _)| *name == DECLARED);
+        (is_declared && !self.state.queues.has_had_schedule(queue, &schedule.name))
+            .then_some(clock.start)
+    }
+
     pub(super) fn begin_test_turn(&mut self, cluster: &impl Cluster, now: Instant) {
         let Some(clock) = &mut self.test_clock else { return };
-        clock.real = cluster.time_of_call(now).unwrap_or(clock.real);
-        let clock = *clock;
-        self.tell_time(clock.now, clock.real);
+        clock.elapsed = cluster.time_of_call(now).unwrap_or(0).saturating_sub(clock.start);
+        self.state.queues.set_test_time(clock.now, clock.elapsed);
         // The clock may have moved since the last turn.
         self.wake_parked(cluster, now);
     }
@@ -97,20 +100,15 @@ impl Service {
         self.test_clock.map(|_| &mut self.state.queues)
     }
 
-    /// Due times are given by a clock that shows `theirs`.
-    fn tell_time(&mut self, time: u64, theirs: u64) {
-        self.state.queues.set_test_time(time, time.checked_signed_diff(theirs).unwrap_or(0));
-    }
-
-    fn settle_at(&mut self, TestClock { now, real, .. }: TestClock) {
-        // A firing's due time is by the test's own clock.
-        self.tell_time(now, now);
+    fn settle_at(&mut self, TestClock { now, elapsed, .. }: TestClock) {
+        // A firing's due time is by the clock that stands still.
+        self.state.queues.set_test_time(now, 0);
         self.state.queues.catch_up();
         while let Some(firing) = self.next_firing(now) {
             self.state.deliver(self.me, &Operation::new(firing, None));
             self.state.queues.catch_up();
         }
-        self.tell_time(now, real);
+        self.state.queues.set_test_time(now, elapsed);
     }
 
     /// A cluster fires only the latest time that has passed. Here each one fires.

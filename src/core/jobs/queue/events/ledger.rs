@@ -1,9 +1,11 @@
 //! What a test server remembers beside the state: all jobs that it has ever stored, and all events.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
 
-use crate::model::operation::work::{Content, Item};
-use crate::model::operation::{Name, QueueId};
+use crate::model::operation::Name;
+use crate::model::operation::work::{Content, Item, ItemOptions, TopicPattern};
 
 /// Beyond either limit the ledger takes nothing more, and can no longer be listed.
 const MOST_ENTRIES: usize = 100_000;
@@ -31,6 +33,15 @@ pub(crate) struct Listed {
     pub ttl: Option<u64>,
 }
 
+/// What a worker declares in a queue.
+#[derive(PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(in crate::core::jobs::queue) enum Declared {
+    /// That of the task with this name.
+    Handler(Box<str>),
+    Schedule(Arc<str>),
+    Subscription(TopicPattern),
+}
+
 /// Since when a job has waited, in milliseconds since 1970, and a number that rises with each turn.
 pub(in crate::core::jobs::queue) type Turn = (u64, u64);
 
@@ -39,16 +50,18 @@ pub(in crate::core::jobs::queue) struct Ledger {
     entries: Vec<Listed>,
     /// Of the jobs that have not left: where in `entries` each is, and its turn.
     jobs: BTreeMap<(Name, u64), (usize, Turn)>,
-    /// Where in `entries` each event is, the `lead` at that time, and the queues that have got it.
-    events: Vec<(usize, i64, BTreeSet<Name>)>,
+    /// Where in `entries` each event is, and the queues that have got it.
+    events: Vec<(usize, BTreeSet<Name>)>,
+    /// What `elapsed` was when each due time was first given. So jobs with the same one keep their order.
+    first_given: BTreeMap<u64, u64>,
     bytes: usize,
     last_turn: u64,
-    /// The tasks that have had a failure handler in each queue.
-    pub(in crate::core::jobs::queue) handled: BTreeSet<(QueueId, Box<str>)>,
+    /// All that has ever been declared, by its queue. Only the first declaration holds from the start of the test.
+    pub(in crate::core::jobs::queue) declared: BTreeSet<(Name, Declared)>,
     /// What the test's clock shows, in milliseconds since 1970.
     pub(in crate::core::jobs::queue) time: u64,
-    /// How far that is ahead of the clock by which callers give due times, in milliseconds.
-    pub(in crate::core::jobs::queue) lead: i64,
+    /// How much real time has passed since the test began, in milliseconds.
+    pub(in crate::core::jobs::queue) elapsed: u64,
 }
 
 impl Ledger {
@@ -64,8 +77,13 @@ impl Ledger {
     /// When a new job with this content is due by the test's clock, if it waits for a time.
     pub(in crate::core::jobs::queue) fn due(&self, content: &Content) -> Option<u64> {
         let options = content.numeric_options();
-        let given = options.due_time.map(|time| time.saturating_add_signed(self.lead));
+        let given = options.due_time.map(|time| time.saturating_sub(self.early_by(time)));
         given.or_else(|| options.due(content.push_time()))
+    }
+
+    /// By how much a job is due before the time that its caller gave, in milliseconds.
+    pub(in crate::core::jobs::queue) fn early_by(&self, due_time: u64) -> u64 {
+        self.first_given.get(&due_time).copied().unwrap_or(self.elapsed)
     }
 
     fn add(&mut self, item: Item, left: Option<Left>) -> Option<usize> {
@@ -73,7 +91,10 @@ impl Ledger {
             return None;
         }
         let delay = self.due(&item.content).map_or(0, |due| due.saturating_sub(self.time));
-        let ttl = item.content.numeric_options().ttl;
+        let ItemOptions { ttl, due_time, .. } = item.content.numeric_options();
+        if let Some(time) = due_time {
+            self.first_given.entry(time).or_insert(self.elapsed);
+        }
         self.bytes += item.content.full_len();
         self.entries.push(Listed { item, left, delay, ttl });
         Some(self.entries.len() - 1)
@@ -90,7 +111,8 @@ impl Ledger {
     pub(super) fn leaves(&mut self, item: Item, left: Left) {
         let place = self.jobs.remove(&(item.queue.clone(), item.id));
         if let Some(entry) = place.and_then(|(place, _)| self.entries.get_mut(place)) {
-            (entry.item, entry.left) = (item.without_checkpoint(), Some(left));
+            (entry.item, entry.left) =
+                (Item { time_left: Duration::ZERO, ..item.without_checkpoint() }, Some(left));
         }
     }
 
@@ -119,20 +141,20 @@ impl Ledger {
     ) {
         let item = Item::untried(Name::from(""), 0, event.clone());
         if let Some(place) = self.add(item, Some(Left::Published)) {
-            self.events.push((place, self.lead, subscribers));
+            self.events.push((place, subscribers));
         }
     }
 
-    /// The events that a queue has not got yet, of the topics that it `wants`, each with its `lead`. From now on it has got them.
+    /// The events that a queue has not got yet, of the topics that it `wants`. From now on it has got them.
     pub(in crate::core::jobs::queue) fn take_missed(
         &mut self,
         queue: &Name,
         wants: impl Fn(&str) -> bool,
-    ) -> Vec<(Content, i64)> {
-        let missed = self.events.iter_mut().filter_map(|(place, lead, subscribers)| {
+    ) -> Vec<Content> {
+        let missed = self.events.iter_mut().filter_map(|(place, subscribers)| {
             let event = &self.entries.get(*place)?.item.content;
             (wants(&event.options().topic?) && subscribers.insert(queue.clone()))
-                .then(|| (event.clone(), *lead))
+                .then(|| event.clone())
         });
         missed.collect()
     }

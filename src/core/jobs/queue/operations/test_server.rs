@@ -1,39 +1,38 @@
 //! What differs in a test server. It is one replica that never starts again from its files, so these changes need no operations.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use super::timers::first_until;
 use crate::core::jobs::queue::admission::arrivals::Leeway;
-use crate::core::jobs::queue::events::ledger::{Ledger, Left, Listed};
+use crate::core::jobs::queue::events::ledger::{Declared, Ledger, Left, Listed};
 use crate::core::jobs::queue::items::details::Details;
 use crate::core::jobs::queue::items::item_record::{BY_CALENDAR, ItemState, calendar_time, end_of};
 use crate::core::jobs::queue::items::{Lease, StoredQueue};
 use crate::core::jobs::queue::state::Queues;
-use crate::model::operation::work::limits::{MAX_AHEAD, MAX_ANSWER};
+use crate::model::operation::work::limits::MAX_ANSWER;
 use crate::model::operation::work::{
-    Content, Item, ItemOptions, JobOp, Mailbox, Publication, State,
+    Content, Item, ItemOptions, JobOp, Mailbox, Publication, State, TopicPattern,
 };
 use crate::model::operation::{Name, QueueId};
 
 /// What a listed job takes at most besides its body and headers, in bytes.
 const LISTED: usize = 2_000;
 
-/// A caller gives a due time by its own clock. The job then waits for as long as it would in a cluster.
+/// The caller's clock has run on since the test began. A job that it sends for now must be ready, however slow the test is.
 pub(super) fn follow_test_clock(
     ledger: &Ledger,
     kept: &mut Content,
     stored: &mut Option<(Box<Details>, Option<u64>)>,
 ) {
     let options = kept.options();
-    let Some((details, due)) = stored.as_mut().filter(|_| options.due_time.is_some()) else {
-        return;
-    };
+    let (Some((details, due)), Some(given)) = (stored, options.due_time) else { return };
     *due = ledger.due(kept);
     // A record keeps no expiry of its own: that follows from the content.
     if let Some(ttl) = options.ttl {
         // Callers should see the times that they gave. Beside a due time, `delay` has no effect, so it can keep their `ttl`.
-        let options = match ttl.checked_add_signed(ledger.lead) {
-            moved @ Some(1..=MAX_AHEAD) => ItemOptions { ttl: moved, delay: Some(ttl), ..options },
+        let options = match ttl.checked_sub(ledger.early_by(given)) {
+            moved @ Some(1..) => ItemOptions { ttl: moved, delay: Some(ttl), ..options },
             _ => ItemOptions { due_time: *due, ..options },
         };
         *kept = Content::with_options(kept.push_time(), &options, kept.headers(), kept.body());
@@ -42,10 +41,10 @@ pub(super) fn follow_test_clock(
 }
 
 impl Queues {
-    /// Makes this the state of a test server, whose calendar shows `time` and is `lead` ahead of its callers. Both are milliseconds.
-    pub(crate) fn set_test_time(&mut self, time: u64, lead: i64) {
+    /// Makes this the state of a test server, whose calendar shows `time`, and has stood still for `elapsed`. Both are milliseconds.
+    pub(crate) fn set_test_time(&mut self, time: u64, elapsed: u64) {
         let ledger = self.recorder.ledger.get_or_insert_default();
-        (ledger.time, ledger.lead) = (time, lead);
+        (ledger.time, ledger.elapsed) = (time, elapsed);
     }
 
     /// The clock of ticks jumps to this second. No lease ends, as if its worker renewed it. Workers wait at the `polled` queues.
@@ -122,17 +121,31 @@ impl Queues {
     /// So what this call has declared also holds for earlier events and deaths.
     pub(crate) fn backdate(&mut self, call: &JobOp) {
         match call {
-            JobOp::Subscribe { queue, .. } => self.store_missed_events(queue),
+            JobOp::Subscribe { queue, pattern, .. } => self.store_missed_events(queue, pattern),
+            JobOp::SetSchedule { queue, schedule } => {
+                self.declare(queue, Declared::Schedule(Arc::clone(&schedule.name)))
+            }
             JobOp::Set { queue, .. } => self.owe_missed_handlers(queue),
             _ => None,
         };
     }
 
-    fn store_missed_events(&mut self, name: &str) -> Option<()> {
-        let id = self.find(name)?;
-        let wants = |topic: &str| self.subscriptions.subscribers(topic).contains_key(&id);
-        for (event, lead) in self.recorder.ledger.as_mut()?.take_missed(&Name::from(name), wants) {
-            self.recorder.ledger.as_mut()?.lead = lead;
+    /// None if this was declared before.
+    fn declare(&mut self, queue: &str, what: Declared) -> Option<()> {
+        self.recorder.ledger.as_mut()?.declared.insert((Name::from(queue), what)).then_some(())
+    }
+
+    /// Whether a queue of a test server has ever had a schedule with this name.
+    pub(crate) fn has_had_schedule(&self, queue: &str, name: &Arc<str>) -> bool {
+        let schedule = (Name::from(queue), Declared::Schedule(Arc::clone(name)));
+        self.recorder.ledger.as_ref().is_some_and(|ledger| ledger.declared.contains(&schedule))
+    }
+
+    fn store_missed_events(&mut self, name: &str, pattern: &TopicPattern) -> Option<()> {
+        self.find(name)?;
+        self.declare(name, Declared::Subscription(pattern.clone()))?;
+        let ledger = self.recorder.ledger.as_mut()?;
+        for event in ledger.take_missed(&Name::from(name), |topic| pattern.matches(topic)) {
             // The publisher has had its response, so it cannot wait for room.
             drop(self.store(&[], std::iter::once((name, &[event][..])), Leeway::Beyond));
         }
@@ -142,7 +155,9 @@ impl Queues {
     fn owe_missed_handlers(&mut self, name: &str) -> Option<()> {
         let id = self.find(name)?;
         let (queue, ledger) = (self.queues.get(&id)?, self.recorder.ledger.as_mut()?);
-        let is_new = |task: &&str| ledger.handled.insert((id, (*task).into()));
+        let is_new = |task: &&str| {
+            ledger.declared.insert((queue.name.clone(), Declared::Handler((*task).into())))
+        };
         let new = Vec::from_iter(queue.texts()?.on_failure.iter().map(|it| &**it).filter(is_new));
         let mut dead = if new.is_empty() { Vec::new() } else { ledger.jobs_of(&queue.name) };
         dead.retain(|job| {

@@ -47,10 +47,10 @@ impl Service {
                 .to_owned(),
         })?;
         let work = Arc::make_mut(work);
-        if let JobOp::SetSchedule { schedule, .. } = work {
+        if let JobOp::SetSchedule { queue, schedule } = work {
             // The API has checked both.
             let table = Timetable::new(&schedule.cron, &schedule.zone);
-            let since = self.test_clock.map_or(time, |clock| clock.start_of(&schedule.item));
+            let since = self.start_in_test(queue, schedule).unwrap_or(time);
             schedule.next = table.map_or(NEVER, |table| table.first_after(since));
         }
         if let JobOp::Save(Save { wait_for: Some(wait), .. }) = work {
