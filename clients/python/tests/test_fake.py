@@ -277,15 +277,54 @@ def test_a_run_for_a_duration_passes_each_wait_and_each_firing_on_the_way(fake, 
     assert "".join(map(str, ran)) == "...3....4.....5"
 
 
-def test_a_due_time_counts_from_the_clock_of_the_test_also_after_an_advance(fake, app):
-    task = app.task(lambda job: None, name="task")
-    fake.advance(timedelta(days=30))
-    task.using(due_time=datetime.now(UTC)).send()
-    task.using(due_time=datetime.now(UTC) + timedelta(hours=1), ttl=60).send()
-    for pause, states in (3500, ["done", "delayed"]), (100, ["done", "done"]):
-        fake.advance(pause)
-        fake.run(app)
-        assert [job.state for job in fake.sent(task)] == states
+def test_a_due_time_is_a_date_on_the_clock_of_the_fake(fake, app):
+    month = timedelta(days=30)
+
+    @app.task
+    def renew(job, at: datetime):
+        job.then(renew.using(due_time=at + month), at + month)
+
+    renew.using(due_time=fake.now()).send(fake.now())
+    fake.run(app, duration=timedelta(days=365))
+    assert [job.state for job in fake.sent(renew)] == ["done"] * 13 + ["delayed"]
+    renew.using(due_time=fake.now() + timedelta(hours=1)).send(fake.now())
+    assert fake.sent(renew)[-1].delay == pytest.approx(3600, abs=60)
+
+
+def test_while_time_passes_a_snooze_waits_for_its_time(fake, app):
+    calls = []
+
+    @app.task
+    def poll(job):
+        calls.append(job)
+        raise ftqueue.Snooze(60)
+
+    poll.send()
+    fake.run(app, duration=300)
+    assert len(calls) == 6
+
+
+def test_run_one_prefers_a_job_that_can_go_on(fake, app):
+    app.queue("default", dead_queue="failed")
+    app.queue("failed", work=False)
+
+    @app.task
+    def task(job, how):
+        if how == "dies":
+            raise ftqueue.Reject("no")
+        if how == "sleeps":
+            job.sleep(60)
+
+    task.send_many({"how": how} for how in ("dies", "sleeps"))
+    fake.run(app, raise_errors=False)
+    id = task.send("ends")
+    assert fake.run_one(app, task).id == id
+
+
+def test_no_server_leaves_its_directory(tmp_path, monkeypatch):
+    monkeypatch.setenv("TMPDIR", str(tmp_path))
+    python("from ftqueue.testing import FakeCluster\nfor _ in range(20):\n with FakeCluster(): pass")
+    assert not list(tmp_path.iterdir())
 
 
 def test_earlier_events_reach_a_handler_once_and_on_time(fake, app):

@@ -3,7 +3,7 @@
 import collections
 import dataclasses
 from collections.abc import Callable
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from .._plain import pb
@@ -21,6 +21,7 @@ class Watch:
         self.running: dict[int, Callable[[], None]] = {}
         # The due times as they were given, by the milliseconds that the server makes of them.
         self.due_times: dict[int, datetime] = {}
+        self.advanced = timedelta()
         self._looks = collections.Counter[tuple[str, int]]()
 
     def note_due_times(self, request: Any) -> None:
@@ -50,6 +51,8 @@ class _WatchedSession(Session):
         response = yield from super().call(method, request, **options)
         self.watch.note_due_times(request)
         self.watch.count_looks(method, response)
+        if method == "Advance":
+            self.watch.advanced += response.passed.ToTimedelta()
         # A worker learns of a cancel within seconds, which a test must not depend on.
         if method in ("ChangeItems", "ChangeFlow") and (running := self.watch.running.copy()):
             checked = yield from super().call("CheckLeases", pb.CheckLeasesRequest(leases=running))
@@ -63,8 +66,12 @@ class FakeClient(Client):
         # The credentials of a real cluster can be in the environment.
         super().__init__(endpoint, timeout=60, tls_ca=None, tls_name=None, tls_cert=None, tls_key=None, token=None)
         self._session = _WatchedSession(self._session.shared, self._session.timeout, watch=watch)
+        self._watch = watch
         replicas = self._session.shared.connections().replicas
         replicas.warns_if_alone = replicas.warns_of_fake = False
+
+    def _now(self) -> datetime:
+        return super()._now() + self._watch.advanced
 
     @property
     def _wait_for_room(self) -> float:

@@ -3,7 +3,7 @@
 import contextlib
 import sys
 from collections.abc import Collection
-from datetime import timedelta
+from datetime import datetime, timedelta
 from typing import Any, Self, TypedDict, Unpack
 
 from .._plain import convert, pb
@@ -34,7 +34,7 @@ class RunOptions(TypedDict, total=False):
     raise_errors: bool
     """Raise the first exception of a job, other than `Retry` and `Snooze`. True by default."""
     retry_at_once: bool
-    """A job that fails or snoozes runs again without a delay, up to 100 times. True by default."""
+    """A job that fails or snoozes runs again without a delay, up to 100 times. True without `duration`."""
     queues: Collection[str]
     """By default those of the app."""
     limit: int
@@ -73,6 +73,10 @@ class FakeCluster:
             # A test can look at its jobs after the block.
             self._last = self._listed()
         self._started = None
+
+    def now(self) -> datetime:
+        """The fake's time, from which a test can compute a due time. It is ahead of Python's by all that was advanced."""
+        return self._client._now()
 
     def sent(self, task: Any = None) -> list[Sent]:
         """The jobs of a task, ours or Django's, or of all. Done ones are listed; skipped, replaced and removed ones are not."""
@@ -121,10 +125,12 @@ class FakeCluster:
         """`run` for asyncio."""
         if unknown := options.keys() - RunOptions.__annotations__.keys():
             raise TypeError(f"the fake cluster has no option {min(unknown)!r}")
+        if isinstance(options.get("queues"), str):
+            raise TypeError(f"queues needs a list of names, such as [{options['queues']!r}]")
         left = _forward(options["duration"]) if "duration" in options else None
         app = await self._caller.run(lambda: self._prepare(app))
         queues = options.get("queues") or app._queues(with_stubs=True)
-        raise_errors, retry_at_once = options.get("raise_errors", True), options.get("retry_at_once", True)
+        raise_errors, retry_at_once = options.get("raise_errors", True), options.get("retry_at_once", left is None)
         limit, attempts = options.get("limit", 1000), 0
         async with app._lifespan.running(self._caller):
             while True:
@@ -177,9 +183,12 @@ class FakeCluster:
         return convert.item(taken.item) if taken.HasField("item") else None
 
     async def _take_of(self, task: Any) -> Item | None:
-        for job in (each.item for each in self._listed() if not each.end and is_for(task, each.item)):
-            is_result = job.queue.startswith(results.queue_of(""))
-            if not is_result and (item := await self._take(job=pb.JobId(queue=job.queue, id=job.id))):
+        jobs = [each.item for each in self._listed() if not each.end and is_for(task, each.item)]
+        jobs = [job for job in jobs if not job.queue.startswith(results.queue_of(""))]
+        # A dead letter, and a job that would only go on waiting, must not hide one that can run.
+        jobs.sort(key=lambda job: job.HasField("source") or job.saved.wait_for.state == pb.SignalWait.STATE_WAITING)
+        for job in jobs:
+            if item := await self._take(job=pb.JobId(queue=job.queue, id=job.id)):
                 return item
         return None
 

@@ -9,7 +9,7 @@ import sysconfig
 from collections.abc import Iterator
 
 # No test waits for the end of its server, so a later one collects the exit code.
-_servers: list[subprocess.Popen[str]] = []
+_stopping: list[subprocess.Popen[str]] = []
 
 
 def find() -> str:
@@ -22,25 +22,25 @@ def find() -> str:
 @contextlib.contextmanager
 def serving() -> Iterator[str]:
     """Gives the endpoint of a new test server. That never outlives this process."""
-    _servers[:] = [process for process in _servers if process.poll() is None]
+    _collect(wait=False)
     command, pipe = [find(), "test-server", "--stop-with-stdin"], subprocess.PIPE
     # In a session of its own, so that Ctrl-C reaches only the test runner.
     process = subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe, text=True, start_new_session=True)
-    assert process.stdin and process.stdout and process.stderr
-    _servers.append(process)
-    with process.stdin, process.stdout, process.stderr:
+    assert process.stdout and process.stderr
+    try:
         if not (endpoint := process.stdout.readline().strip()):
             said = process.stderr.read().strip()
             raise RuntimeError(f"{command[0]} has started no test server, which needs FTQueue 0.7.0 or later: {said}")
-        try:
-            yield endpoint
-        finally:
-            # A process that the test has forked can keep the standard input open.
-            process.terminate()
+        yield endpoint
+    finally:
+        # Not by its standard input, which a process that the test has forked can keep open. Both would count as two signals.
+        process.terminate()
+        _stopping.append(process)
 
 
 @atexit.register
-def _wait_for_servers() -> None:
-    for process in _servers:
-        if process.stdin and process.stdin.closed:
+def _collect(wait: bool = True) -> None:
+    for process in [each for each in _stopping if wait or each.poll() is not None]:
+        _stopping.remove(process)
+        with process:
             process.wait()
