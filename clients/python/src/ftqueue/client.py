@@ -4,7 +4,6 @@ import copy
 import dataclasses
 import functools
 from collections.abc import Callable, Coroutine
-from datetime import UTC, datetime
 from typing import Any, Concatenate, ParamSpec, Self, TypeVar, Unpack
 
 from ._plain import convert, find, flows, integers, items, merge, queues, topics
@@ -41,10 +40,6 @@ class BaseClient:
     def _wait_for_room(self) -> float:
         """Seconds for which `Task.send_many` waits until workers make room for its next job."""
         return self._session.timeout
-
-    def _now(self) -> datetime:
-        """The time from which a delay in an outbox counts."""
-        return datetime.now(UTC)
 
     def with_timeout(self, timeout: Seconds) -> Self:
         """A view of this client with another timeout. Both share their connection."""

@@ -3,10 +3,10 @@
 import collections
 import dataclasses
 from collections.abc import Callable
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime
 from typing import Any
 
-from .._plain import pb
+from .._plain import clock, pb
 from .._plain.session import Session
 from .._plain.steps import Steps
 from ..client import Client
@@ -21,7 +21,6 @@ class Watch:
         self.running: dict[int, Callable[[], None]] = {}
         # The due times as they were given, by the milliseconds that the server makes of them.
         self.due_times: dict[int, datetime] = {}
-        self.advanced = timedelta()
         self._looks = collections.Counter[tuple[str, int]]()
 
     def note_due_times(self, request: Any) -> None:
@@ -52,7 +51,7 @@ class _WatchedSession(Session):
         self.watch.note_due_times(request)
         self.watch.count_looks(method, response)
         if method == "Advance":
-            self.watch.advanced += response.passed.ToTimedelta()
+            clock.advanced += response.passed.ToTimedelta()
         # A worker learns of a cancel within seconds, which a test must not depend on.
         if method in ("ChangeItems", "ChangeFlow") and (running := self.watch.running.copy()):
             checked = yield from super().call("CheckLeases", pb.CheckLeasesRequest(leases=running))
@@ -66,12 +65,8 @@ class FakeClient(Client):
         # The credentials of a real cluster can be in the environment.
         super().__init__(endpoint, timeout=60, tls_ca=None, tls_name=None, tls_cert=None, tls_key=None, token=None)
         self._session = _WatchedSession(self._session.shared, self._session.timeout, watch=watch)
-        self._watch = watch
         replicas = self._session.shared.connections().replicas
         replicas.warns_if_alone = replicas.warns_of_fake = False
-
-    def _now(self) -> datetime:
-        return super()._now() + self._watch.advanced
 
     @property
     def _wait_for_room(self) -> float:

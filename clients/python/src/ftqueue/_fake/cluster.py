@@ -6,7 +6,7 @@ from collections.abc import Collection
 from datetime import datetime, timedelta
 from typing import Any, Self, TypedDict, Unpack
 
-from .._plain import convert, pb
+from .._plain import clock, convert, pb
 from .._plain.replicas import Replicas
 from .._plain.steps import run, run_async
 from .._tasks import register, results
@@ -63,6 +63,8 @@ class FakeCluster:
             self._attempts = Attempts(client, self._watch, self._caller)
             cleanup.enter_context(redirect_apps(client))
             cleanup.enter_context(self._caller)
+            cleanup.callback(setattr, clock, "advanced", clock.advanced)
+            clock.advanced = timedelta()
             self._cleanup = cleanup.pop_all()
         Replicas.fakes += 1
         return self
@@ -76,7 +78,7 @@ class FakeCluster:
 
     def now(self) -> datetime:
         """The fake's time, from which a test can compute a due time. It is ahead of Python's by all that was advanced."""
-        return self._client._now()
+        return clock.now()
 
     def sent(self, task: Any = None) -> list[Sent]:
         """The jobs of a task, ours or Django's, or of all. Done ones are listed; skipped, replaced and removed ones are not."""

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from datetime import timedelta
 from typing import Any
 
-from .._plain import convert
+from .._plain import clock, convert
 from .._tasks import events, limits
 from .._tasks.app import App
 from .._tasks.task import Task
@@ -24,7 +24,7 @@ def of_jobs(app: App, task: Task[Any], items: list[NewItem]) -> Iterator[Rows]:
     with task._sending(items) as (_, whole):
         try:
             limits.check_name("queue", task.queue)
-            rows = [_row(app, f"queue:{task.queue}", item, task._request_id, at) for at, item in enumerate(whole)]
+            rows = [_row(f"queue:{task.queue}", item, task._request_id, at) for at, item in enumerate(whole)]
         except ValueError as error:
             raise ValueError(f"cannot send {task.name}: {error}") from None
         yield rows
@@ -37,29 +37,29 @@ def of_event(
     with app._publishing(topic, arguments, request_id, options) as [item]:
         try:
             events.check_topic(topic)
-            row = _row(app, f"topic:{topic}", item, request_id, 0)
+            row = _row(f"topic:{topic}", item, request_id, 0)
         except ValueError as error:
             raise ValueError(f"cannot publish to {topic!r}: {error}") from None
         yield [row | {"event_group": _digest(item.group) if item.group else None}]
 
 
-def _row(app: App, target: str, item: NewItem, request_id: str | None, at: int) -> dict[str, Any]:
+def _row(target: str, item: NewItem, request_id: str | None, at: int) -> dict[str, Any]:
     limits.check_item(item)
     if request_id == "":
         raise ValueError("request_id cannot be empty")
     return {
         "target": target,
         # The repeat of a request_id must be the same request, so it cannot have the time of its send.
-        "item": convert.new_item(item if request_id else _counted_from_now(app, item)).SerializeToString(),
+        "item": convert.new_item(item if request_id else _counted_from_now(item)).SerializeToString(),
         "request_id": _digest(f"{at}:{request_id}") if request_id else None,
     }
 
 
-def _counted_from_now(app: App, item: NewItem) -> NewItem:
+def _counted_from_now(item: NewItem) -> NewItem:
     """The cluster would count a delay and a ttl from when the relay sends the row."""
     # Later jobs of a group can overtake one with a due time, even if that time has passed.
     if item.delay or (item.ttl and not item.due_time and not item.group):
-        due = app.client._now() + timedelta(seconds=convert.seconds(item.delay or 0))
+        due = clock.now() + timedelta(seconds=convert.seconds(item.delay or 0))
         return dataclasses.replace(item, delay=None, due_time=due)
     return item
 

@@ -1,10 +1,9 @@
 """The cluster's limits, checked before a call."""
 
 import hashlib
-import time
 from collections.abc import Mapping
 
-from .._plain import convert
+from .._plain import clock, convert
 from ..values import NewItem
 
 MAX_SCHEDULED = 32 << 10
@@ -48,7 +47,7 @@ def check_name(what: str, name: str) -> None:
 
 def ahead(item: NewItem) -> float:
     """In how many seconds it is due."""
-    return item.due_time.timestamp() - time.time() if item.due_time else convert.seconds(item.delay or 0)
+    return item.due_time.timestamp() - clock.now().timestamp() if item.due_time else convert.seconds(item.delay or 0)
 
 
 def check_item(item: NewItem) -> int:
