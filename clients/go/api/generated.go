@@ -177,6 +177,15 @@ func (c Client) ListItems(ctx context.Context, request ListItemsRequest) (*ListI
 	return invoke[ListItemsResponse](ctx, c, call)
 }
 
+// Tells what has become of a job: its state and progress, its result, or why it is dead. It can wait for the job's end.
+// Changes nothing. It needs the permission read on the job's queue.
+//
+// Errors: those of every call. A job or a queue that does not exist is STATE_GONE.
+func (c Client) GetJob(ctx context.Context, request GetJobRequest) (*GetJobResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/GetJob", Request: &request, Repeatable: true}
+	return invoke[GetJobResponse](ctx, c, call)
+}
+
 // Finds one item by its id or its key. Changes nothing.
 //
 // Errors: NOT_FOUND (reasons QUEUE_NOT_FOUND, ITEM_NOT_FOUND), and those of every call.
@@ -742,8 +751,8 @@ type CommitRequest struct {
 	Request *RequestName `wire:"3"`
 	// Whether the commit is refused if the queue of a batch does not exist.
 	MustExist bool `wire:"4"`
-	// What acked children return to their parents: at most one for each ack. They count towards the 1 MiB. The result of a
-	// job that has no parent, or no longer has one, is discarded.
+	// What the acked jobs return: at most one for each ack. They count towards the 1 MiB. The repeat of a named commit that has
+	// kept a result gets LEASE_LOST.
 	Results []NewResult `wire:"5"`
 	// With acks, for a worker that is stopping and cannot wait: a queue takes the items up to 1,000 above its max_items,
 	// and 16 MiB above its max_bytes.
@@ -766,12 +775,32 @@ type Batch struct {
 	Siblings bool `wire:"4"`
 }
 
-// What a child returns to its parent.
+// What a job returns. It goes to the job's parent, if there is one. With `keep`, GetJob gives it to any caller.
 type NewResult struct {
-	// The child's lease: one of the acks.
+	// The job's lease: one of the acks.
 	Lease uint64 `wire:"1"`
-	// Up to 64 KiB.
+	// Only for the parent, which gets exactly these bytes: up to 64 KiB. If it is empty, a child with the header
+	// `ftqueue-child` returns `json`, in the form that the libraries' joins read.
 	Body []byte `wire:"2"`
+	// A JSON object with the field `value`, such as {"value": 2048}. A parent takes up to 64 KiB.
+	JSON string `wire:"3"`
+	// For how long `json` is kept: 1 s to 366 days. It then counts as one of the commit's items, or two if the job has a key,
+	// in one of its batches. That needs no further permission.
+	Keep *time.Duration `wire:"4"`
+	// The task that has returned it. By default, the job's header `task`.
+	Task string `wire:"5"`
+	// The types in `value`, as the header `ftqueue-typed` has them; optional.
+	Typed string `wire:"6"`
+	// The job's last progress, which is kept too. By default it is the saved one, or else counts the job's children.
+	Progress *Progress `wire:"7"`
+}
+
+// How far a job is, in a unit of its choice.
+type Progress struct {
+	// How much is done.
+	Done uint64 `wire:"1"`
+	// How much there is; 0 if that is unknown.
+	Total uint64 `wire:"2"`
 }
 
 // The answer of Commit.
@@ -959,14 +988,6 @@ type Saved struct {
 	Signals []Signal `wire:"6"`
 	// What SaveRequest.wait_for has begun. It stays until the job saves a checkpoint.
 	WaitFor *SignalWait `wire:"7"`
-}
-
-// How far a job is, in a unit of its choice.
-type Progress struct {
-	// How much is done.
-	Done uint64 `wire:"1"`
-	// How much there is; 0 if that is unknown.
-	Total uint64 `wire:"2"`
 }
 
 // All children that a job has ever started. Each counts in exactly one field.
@@ -1580,6 +1601,90 @@ type ListItemsResponse struct {
 	NextPageToken string `wire:"2"`
 	// The call's place in the order of all calls, from 1.
 	Sequence uint64 `wire:"3"`
+}
+
+// The request of GetJob. It needs an id, a key, or both.
+type GetJobRequest struct {
+	// The queue to which the job was sent.
+	Queue string `wire:"1"`
+	// The id that the job got there.
+	ID uint64 `wire:"2"`
+	// Finds the newest job with this key. With an id, that is done only if the id leads nowhere, and finds no earlier job.
+	Key string `wire:"3"`
+	// With key: jobs of other scopes are left out. By default, it is `task`. See NewItem.key_scope.
+	KeyScope string `wire:"4"`
+	// If set, the jobs of other tasks are left out, unless they have the key and its scope.
+	Task string `wire:"5"`
+	// With key: up to 200 patterns of topics. Their events are found too, whatever their scopes.
+	Topics []string `wire:"6"`
+	// How long the call may wait until the job is dead, done or gone; by default not at all. It ends before the call's deadline.
+	// It can end early, as when many callers wait. Then pause, and call again with the id of the response too.
+	Wait *time.Duration `wire:"7"`
+	// Whether a body that is UTF-8 comes in the field Item.text.
+	AsText bool `wire:"8"`
+}
+
+// The response of GetJob.
+type GetJobResponse struct {
+	// The job's state.
+	State JobState `wire:"1"`
+	// Its id in the request's queue; 0 if it is gone.
+	ID uint64 `wire:"2"`
+	// The job, unless it is done or gone. A dead letter has the queue, the id and the attempts with which it died.
+	Item *Item `wire:"3"`
+	// Only if it is done.
+	Result *JobResult `wire:"4"`
+	// Its own progress. While it waits for children, or has reported none, this counts its children. One that is dead or
+	// removed is done only once a join has let it pass.
+	Progress *Progress `wire:"5"`
+	// Why its last attempt failed. It is empty while the job waits or sleeps, because it has got past that.
+	Error string `wire:"6"`
+	// The call's place in the order of all calls, from 1. The response is at least that new.
+	Sequence uint64 `wire:"7"`
+}
+
+// How far a job is.
+type JobState int32
+
+const (
+	// It is never sent.
+	JobStateUnspecified JobState = 0
+	// It waits for a worker.
+	JobStateReady JobState = 1
+	// A worker has it.
+	JobStateRunning JobState = 2
+	// It waits for a time: its due time, its next attempt, or the end of a sleep.
+	JobStateDelayed JobState = 3
+	// It waits for its children, or for a signal.
+	JobStateWaiting JobState = 4
+	// It has failed, has expired, or was cancelled. It can be in a dead-letter queue that the caller may read.
+	JobStateDead JobState = 5
+	// It has succeeded, and its result is kept.
+	JobStateDone JobState = 6
+	// It has succeeded and no result is kept, or it was removed, moved or never sent.
+	JobStateGone JobState = 7
+)
+
+// String returns the value as a word, or as a number if it is of a newer release.
+func (v JobState) String() string {
+	return word(v, map[JobState]string{0: "unspecified", 1: "ready", 2: "running", 3: "delayed", 4: "waiting", 5: "dead", 6: "done", 7: "gone"})
+}
+
+// LogValue gives a log in JSON the word too.
+func (v JobState) LogValue() slog.Value {
+	return slog.StringValue(v.String())
+}
+
+// A kept result. NewResult explains the fields.
+type JobResult struct {
+	// An object with the field `value`. Ignore other fields.
+	JSON string `wire:"1"`
+	// The task that has returned it, if that is known.
+	Task string `wire:"2"`
+	// The types in `value`, if any.
+	Typed string `wire:"3"`
+	// Whether no replica has an intact copy. The other fields are then empty.
+	Lost bool `wire:"4"`
 }
 
 // The request of GetItem.

@@ -20,7 +20,11 @@ _SCALARS = {
 }
 _KNOWN = {"Duration": "*time.Duration", "Timestamp": "time.Time"}
 # Go has one scope for all messages, and the plain names of these enums are taken.
-_ENUM_PREFIXES = {"ftqueue.v1.SignalWait.State": "Wait", "ftqueue.v1.ChangeFlowRequest.Action": "Flow"}
+_ENUM_PREFIXES = {
+    "ftqueue.v1.SignalWait.State": "Wait",
+    "ftqueue.v1.ChangeFlowRequest.Action": "Flow",
+    "ftqueue.v1.GetJobResponse.State": "Job",
+}
 # Released programs can compare these fields' structs with ==, which a slice would forbid.
 _BEHIND_POINTERS = {"ftqueue.v1.Usage.resources"}
 
@@ -66,7 +70,7 @@ def _note(text: str, indent: str = "") -> str:
 
 def _name(name: str) -> str:
     camel = "".join(word[0].upper() + word[1:] for word in name.split("_"))
-    return re.sub(r"(Id|Ttl|Tls)(?=s?([A-Z]|$))", lambda match: match[0].upper(), camel)
+    return re.sub(r"(Id|Json|Ttl|Tls)(?=s?([A-Z]|$))", lambda match: match[0].upper(), camel)
 
 
 def _method(call: Any, notes: dict[str, str]) -> str:

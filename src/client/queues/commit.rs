@@ -56,7 +56,7 @@ impl Commit {
     /// Acks a child, and returns up to 64 KiB to its parent. The result of a job without a parent is discarded.
     #[must_use]
     pub fn result(mut self, lease: u64, body: impl Into<Vec<u8>>) -> Self {
-        self.0.results.push(NewResult { lease, body: body.into() });
+        self.0.results.push(NewResult { lease, body: body.into(), ..NewResult::default() });
         self.ack(lease)
     }
 

@@ -43,6 +43,8 @@ pub(super) struct Call {
     pub terms: Terms,
     /// The method that a denial names, if that is not the operation's own.
     pub method: Option<&'static str>,
+    /// What the caller needs permissions for, if the replica has added to its command. It must have the same leases.
+    pub asked: Option<Command>,
     pass: Option<Pass>,
     address: Option<IpAddr>,
 }
@@ -56,7 +58,7 @@ impl Call {
     fn new(timeout: Duration, extensions: &tonic::Extensions) -> Self {
         let (pass, terms) = (extensions.get().cloned(), Terms::default());
         let address = extensions.get::<Arc<Origin>>().map(|it| it.address.ip());
-        Self { timeout, wait: None, request: None, terms, method: None, pass, address }
+        Self { timeout, wait: None, request: None, terms, method: None, asked: None, pass, address }
     }
 
     /// What its caller may see.
@@ -106,7 +108,7 @@ impl Executor {
     /// # Errors
     /// If the caller lacks a right, the replica refuses, or the queues have no memory for it.
     pub(super) async fn execute(&self, call: Call, command: Command) -> Result<Executed, Failure> {
-        let Call { timeout, wait, request, terms, method, pass, address } = call;
+        let Call { timeout, wait, request, terms, method, asked, pass, address } = call;
         if timeout.is_zero() {
             return Err(Failure::Refused(no_time()));
         }
@@ -120,7 +122,7 @@ impl Executor {
                 (caller.map_or("", Caller::name).to_owned(), address.to_canonical().to_string());
             operation.set_actor(Some(Actor { caller, address, time: now() }));
         }
-        let access_check = self.authorize(pass.as_ref(), method, &mut operation)?;
+        let access_check = self.authorize(pass.as_ref(), method, asked.as_ref(), &mut operation)?;
         let audited = pass.as_ref().filter(|_| audit::tells_result(&operation.command));
         let audited = audited.map(|pass| (pass, operation.command.clone()));
         let deadline = access_check.as_ref().map(|_| Instant::now() + timeout);
@@ -156,7 +158,7 @@ impl Executor {
     /// # Errors
     /// If the caller lacks one.
     pub(super) fn require(&self, call: &Call, command: Command) -> Result<(), Failure> {
-        self.authorize(call.pass.as_ref(), call.method, &mut Operation::new(command, None))
+        self.authorize(call.pass.as_ref(), call.method, None, &mut Operation::new(command, None))
             .map(drop)
     }
 
@@ -180,6 +182,13 @@ impl Executor {
     /// See [`Handle::give_back`].
     pub(super) fn give_back(&self, leases: Vec<u64>) {
         self.replica.give_back(leases);
+    }
+
+    /// Whether a caller that has waited has a permission by the present callers file.
+    pub(super) fn still_has(&self, viewer: &Viewer, right: Right, queue: &str) -> bool {
+        viewer.0.as_ref().zip(self.gate.callers.as_ref()).is_none_or(|(before, roster)| {
+            roster.get().successor(before).is_some_and(|now| now.has(right, queue))
+        })
     }
 
     /// Gives back the jobs on which a caller has lost the permission `work` while it waited. Its acks would not count.
@@ -230,13 +239,14 @@ impl Executor {
         &self,
         pass: Option<&Pass>,
         method: Option<&str>,
+        asked: Option<&Command>,
         operation: &mut Operation,
     ) -> Result<Option<AccessCheck>, Failure> {
         if !self.gate.asks_who() {
             return Ok(None);
         }
         let pass = pass.expect("the call has passed the gate");
-        let needs = needs(&operation.command);
+        let needs = needs(asked.unwrap_or(&operation.command));
         let mut access_check = None;
         if let Some(caller) = &pass.caller {
             match needs.decide(caller) {
@@ -306,10 +316,22 @@ impl Executor {
 
     /// Orders a read, and gives its sequence. After it the replica has executed every operation that any replica answered
     /// earlier.
-    async fn catch_up(&self, timeout: Duration) -> Result<u64, Failure> {
-        let read = self.replica.submit(Operation::new(IntegerOp::Id { label: 0 }, None), timeout);
-        read.await.map(|read| read.sequence).map_err(|mut refusal| {
-            // At most the read was sent, not the caller's operation.
+    pub(super) async fn catch_up(&self, timeout: Duration) -> Result<u64, Failure> {
+        self.prepare(IntegerOp::Id { label: 0 }.into(), timeout).await
+    }
+
+    /// Orders a command of the replica's own, before that of a caller. It needs no permission. Gives its sequence.
+    ///
+    /// # Errors
+    /// If the replica refuses.
+    pub(super) async fn prepare(
+        &self,
+        command: Command,
+        timeout: Duration,
+    ) -> Result<u64, Failure> {
+        let own = self.replica.submit(Operation::new(command, None), timeout);
+        own.await.map(|own| own.sequence).map_err(|mut refusal| {
+            // The caller's operation was not sent.
             if let Refusal::DeadlineExceeded { sent, .. } | Refusal::Unavailable { sent, .. } =
                 &mut refusal
             {

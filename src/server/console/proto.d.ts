@@ -1,7 +1,7 @@
 // Generated from proto/ by clients/python/tools/generate.py. Do not edit.
 
 declare namespace Queues {
-  interface Responses { Push: PushResponse; Publish: PublishResponse; Commit: CommitResponse; Receive: ReceiveResponse; Ack: AckResponse; Renew: RenewResponse; CheckLeases: CheckLeasesResponse; Release: ReleaseResponse; AddTracebacks: AddTracebacksResponse; Save: SaveResponse; ListResults: ListResultsResponse; SendSignal: SendSignalResponse; ChangeFlow: ChangeFlowResponse; SetQueue: SetQueueResponse; GetQueue: GetQueueResponse; DeleteQueue: DeleteQueueResponse; ListQueues: ListQueuesResponse; ListItems: ListItemsResponse; GetItem: GetItemResponse; FindItems: FindItemsResponse; ChangeItems: ChangeItemsResponse; GetKey: GetKeyResponse; FreeKey: FreeKeyResponse; RemoveItems: RemoveItemsResponse; RetryItems: RetryItemsResponse; MoveItems: MoveItemsResponse; MoveItemsById: MoveItemsByIdResponse; SetSchedule: SetScheduleResponse; DeleteSchedule: DeleteScheduleResponse; ListSchedules: ListSchedulesResponse; Subscribe: SubscribeResponse; Unsubscribe: UnsubscribeResponse; ListSubscriptions: ListSubscriptionsResponse; CheckRelease: CheckReleaseResponse }
+  interface Responses { Push: PushResponse; Publish: PublishResponse; Commit: CommitResponse; Receive: ReceiveResponse; Ack: AckResponse; Renew: RenewResponse; CheckLeases: CheckLeasesResponse; Release: ReleaseResponse; AddTracebacks: AddTracebacksResponse; Save: SaveResponse; ListResults: ListResultsResponse; SendSignal: SendSignalResponse; ChangeFlow: ChangeFlowResponse; SetQueue: SetQueueResponse; GetQueue: GetQueueResponse; DeleteQueue: DeleteQueueResponse; ListQueues: ListQueuesResponse; ListItems: ListItemsResponse; GetJob: GetJobResponse; GetItem: GetItemResponse; FindItems: FindItemsResponse; ChangeItems: ChangeItemsResponse; GetKey: GetKeyResponse; FreeKey: FreeKeyResponse; RemoveItems: RemoveItemsResponse; RetryItems: RetryItemsResponse; MoveItems: MoveItemsResponse; MoveItemsById: MoveItemsByIdResponse; SetSchedule: SetScheduleResponse; DeleteSchedule: DeleteScheduleResponse; ListSchedules: ListSchedulesResponse; Subscribe: SubscribeResponse; Unsubscribe: UnsubscribeResponse; ListSubscriptions: ListSubscriptionsResponse; CheckRelease: CheckReleaseResponse }
   interface PushResponse { ids: [string, ...string[]]; sequence?: string; duplicate?: boolean }
   interface PublishResponse { stored?: number; sequence?: string; duplicate?: boolean; dropped?: number }
   interface CommitResponse { skipped?: number; duplicate?: boolean; sequence?: string; ids?: string[]; stored?: number; dropped?: number }
@@ -34,6 +34,8 @@ declare namespace Queues {
   interface DeleteQueueResponse { sequence?: string }
   interface ListQueuesResponse { queues?: Queue[]; nextPageToken?: string; sequence?: string }
   interface ListItemsResponse { items?: Item[]; nextPageToken?: string; sequence?: string }
+  interface GetJobResponse { state: string; id?: string; item?: Item; result?: JobResult; progress?: Progress; error?: string; sequence?: string }
+  interface JobResult { json?: string; task?: string; typed?: string; lost?: boolean }
   interface GetItemResponse { item: Item; sequence?: string }
   interface FindItemsResponse { items?: Item[]; nextPageToken?: string; sequence?: string; ids?: string[]; nextLease?: string; places?: GroupPlace[] }
   interface GroupPlace { behind?: string; turn?: string }

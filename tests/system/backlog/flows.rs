@@ -25,8 +25,11 @@ async fn receive(site: &Site, queue: &str, max_items: u32) -> Vec<Item> {
 /// Finishes the ten children from this one on. Each returns its number.
 async fn finish_ten(site: &Site, first: u64) {
     let acks = Vec::from_iter(receive(site, "parts", 10).await.iter().map(|item| item.lease));
-    let results =
-        acks.iter().zip(first..).map(|(&lease, it)| NewResult { lease, body: body(it) }).collect();
+    let results = acks
+        .iter()
+        .zip(first..)
+        .map(|(&lease, it)| NewResult { lease, body: body(it), ..NewResult::default() })
+        .collect();
     connect(site)
         .await
         .commit(CommitRequest { acks, results, ..Default::default() })

@@ -154,8 +154,16 @@ fn usual_value(kind: &Kind, number: u64) -> Value {
 /// A valid message about the queue `q`.
 fn usual(kind: &MessageDescriptor) -> DynamicMessage {
     let mut message = DynamicMessage::new(kind.clone());
-    let optional =
-        ["page_token", "group", "acks", "time_zone", "one_time_name", "key_scope", "digest"];
+    let optional = [
+        "page_token",
+        "group",
+        "acks",
+        "time_zone",
+        "one_time_name",
+        "key_scope",
+        "digest",
+        "json",
+    ];
     for field in kind
         .fields()
         .filter(|it| !it.is_map() && !it.supports_presence() && !optional.contains(&it.name()))
@@ -218,6 +226,10 @@ async fn is_answered(
         if queues.len() == 1 {
             queues.push(usual_value(&Kind::String, 1));
         }
+    }
+    if method.name() == "GetJob" && request.has_field_by_name("wait") {
+        // No job of `q` would end.
+        request.set_field_by_name("queue", Value::String("missing".to_owned()));
     }
     if method.name() == "SetQueue" && removes_items(&request) {
         // The later methods need the items of `q`.

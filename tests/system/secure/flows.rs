@@ -7,7 +7,7 @@ use super::line::{Line, reason, tls};
 use super::site::Site;
 
 /// Gives the response, or the reason of the refusal.
-async fn call<T: Message + Default>(
+pub(super) async fn call<T: Message + Default>(
     line: &Line,
     method: &str,
     request: impl Message,
@@ -16,11 +16,11 @@ async fn call<T: Message + Default>(
     answer.map(|bytes| T::decode(bytes).unwrap()).map_err(|status| reason(&status))
 }
 
-async fn outcome(line: &Line, method: &str, request: impl Message) -> String {
+pub(super) async fn outcome(line: &Line, method: &str, request: impl Message) -> String {
     call::<()>(line, method, request).await.err().unwrap_or_else(|| "OK".into())
 }
 
-async fn receive(line: &Line, queue: &str) -> Item {
+pub(super) async fn receive(line: &Line, queue: &str) -> Item {
     let request = ReceiveRequest { queues: vec![queue.into()], ..Default::default() };
     call::<ReceiveResponse>(line, "Receive", request).await.unwrap().items.remove(0)
 }
@@ -71,7 +71,7 @@ async fn a_flow_gives_nobody_more_than_their_permissions() {
 
     let finish = |pushes| CommitRequest {
         acks: vec![child.lease],
-        results: vec![NewResult { lease: child.lease, body: b"42".into() }],
+        results: vec![NewResult { lease: child.lease, body: b"42".into(), ..NewResult::default() }],
         pushes,
         ..Default::default()
     };
@@ -226,7 +226,7 @@ async fn push_starts_a_child_but_its_result_needs_read_or_work() {
         let save = SaveRequest { lease, version: 1, children, ..Default::default() };
         assert_eq!(outcome(lead, "Save", save).await, "OK");
         let child = receive(admin, "parts").await.lease;
-        let results = vec![NewResult { lease: child, body: body.clone() }];
+        let results = vec![NewResult { lease: child, body: body.clone(), ..NewResult::default() }];
         let commit = CommitRequest { acks: vec![child], results, ..Default::default() };
         assert_eq!(outcome(admin, "Commit", commit).await, "OK");
         let delete = DeleteQueueRequest { queue: "parts".into() };

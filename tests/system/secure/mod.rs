@@ -18,6 +18,7 @@ mod moves;
 mod new_callers;
 mod pki;
 mod recipes;
+mod results;
 mod rights;
 mod signatures;
 mod signer;

@@ -115,6 +115,7 @@ fn row(path: &str, Target { label, queue_id, lease, item }: Target) -> (&'static
             );
             row!("manage", Name, ChangeFlowRequest { queue, by, action })
         }
+        "Queues/GetJob" => row!("read", Name, GetJobRequest { queue, key }),
         "Queues/GetItem" => row!("read", Name, GetItemRequest { queue, by }),
         "Queues/FindItems" => row!("read", Name, FindItemsRequest { queue }),
         "Queues/ChangeItems" => row!("manage", Name, ChangeItemsRequest { queue, action, ids }),

@@ -21,6 +21,7 @@ export interface Calls {
   DeleteQueue: [DeleteQueueRequest, DeleteQueueResponse];
   ListQueues: [ListQueuesRequest, ListQueuesResponse];
   ListItems: [ListItemsRequest, ListItemsResponse];
+  GetJob: [GetJobRequest, GetJobResponse];
   GetItem: [GetItemRequest, GetItemResponse];
   FindItems: [FindItemsRequest, FindItemsResponse];
   ChangeItems: [ChangeItemsRequest, ChangeItemsResponse];
@@ -95,6 +96,16 @@ export interface BatchInput {
 export interface NewResultInput {
   lease?: bigint | number;
   body?: Uint8Array;
+  json?: string;
+  keep?: Duration;
+  task?: string;
+  typed?: string;
+  progress?: ProgressInput;
+}
+
+export interface ProgressInput {
+  done?: bigint | number;
+  total?: bigint | number;
 }
 
 export interface ReceiveRequest {
@@ -165,11 +176,6 @@ export interface SaveRequest {
   finishedStep?: boolean;
   waitFor?: SignalWaitInput;
   readSignal?: bigint | number;
-}
-
-export interface ProgressInput {
-  done?: bigint | number;
-  total?: bigint | number;
 }
 
 export interface SignalWaitInput {
@@ -274,6 +280,17 @@ export interface ListItemsRequest {
   state?: "STATE_READY" | "STATE_LEASED" | "STATE_DELAYED" | "STATE_DEAD";
   pageSize?: number;
   pageToken?: string;
+  asText?: boolean;
+}
+
+export interface GetJobRequest {
+  queue?: string;
+  id?: bigint | number;
+  key?: string;
+  keyScope?: string;
+  task?: string;
+  topics?: string[];
+  wait?: Duration;
   asText?: boolean;
 }
 
@@ -839,6 +856,23 @@ export interface ListItemsResponse {
   items: Item[];
   nextPageToken: string;
   sequence: bigint;
+}
+
+export interface GetJobResponse {
+  state: "STATE_READY" | "STATE_RUNNING" | "STATE_DELAYED" | "STATE_WAITING" | "STATE_DEAD" | "STATE_DONE" | "STATE_GONE";
+  id: bigint;
+  item?: Item;
+  result?: JobResult;
+  progress?: Progress;
+  error: string;
+  sequence: bigint;
+}
+
+export interface JobResult {
+  json: string;
+  task: string;
+  typed: string;
+  lost: boolean;
 }
 
 export interface GetItemResponse {

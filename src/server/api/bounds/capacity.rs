@@ -69,6 +69,11 @@ impl Capacity {
         self.calls / 4 * 3
     }
 
+    /// How many more can wait for the ends of jobs.
+    pub(in crate::server::api) fn job_waits(&self) -> usize {
+        self.calls / 8
+    }
+
     /// Calls at a time on one connection; a load generator may have many clients on one.
     pub(in crate::server::api) fn calls_of_connection(&self) -> u32 {
         self.calls.min(1_024) as u32

@@ -77,6 +77,21 @@ pub(super) async fn complete_page(
     Ok(())
 }
 
+/// Completes one item. It keeps its stub if its body is lost, or if it was removed meanwhile.
+///
+/// # Errors
+/// If its body did not arrive.
+pub(super) async fn complete_one(
+    replica: &Handle,
+    item: &mut Item,
+    left: Duration,
+) -> Result<(), Failure> {
+    match complete(replica, std::slice::from_mut(item), left).await.contains(&BodyStatus::Coming) {
+        true => Err(Failure::BodyUnavailable { is_late: true }),
+        false => Ok(()),
+    }
+}
+
 /// Completes a page of results. Only a result that is lost keeps its stub.
 ///
 /// # Errors

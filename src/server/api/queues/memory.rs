@@ -79,7 +79,7 @@ impl Service<http::Request<Body>> for Bounded {
 /// The memory reserved for one call's answer.
 pub(super) struct Reservation<'a> {
     answers: &'a LongAnswers,
-    origin: Arc<Origin>,
+    pub(super) origin: Arc<Origin>,
     pub(super) account: Arc<Account>,
     begun: Instant,
     timeout: Duration,
@@ -117,6 +117,11 @@ impl<'a> Reservation<'a> {
             .await
     }
 
+    /// Reserves memory for one item that was found. Most are short, and need not wait.
+    pub(super) async fn for_item(&mut self, item: &Item) -> Result<(), Failure> {
+        self.take(bytes_of(item), true).await
+    }
+
     /// As [`Self::for_queues`], for a page of ids.
     pub(super) async fn for_ids(&mut self, most: usize) -> Result<Duration, Failure> {
         self.take(most * size_of::<u64>(), false).await.map(|()| self.left())
@@ -136,11 +141,7 @@ impl<'a> Reservation<'a> {
         are_runs: bool,
         executor: &Executor,
     ) -> Result<(), Failure> {
-        let error = |item: &Item| item.last_error.as_deref().map_or(0, str::len);
-        let contents = |item: &Item| {
-            item.content.full_len() + item.flow.as_deref().map_or(0, Flow::delivered_len)
-        };
-        let bytes = items.iter().map(|item| PER_ROW + contents(item) + error(item)).sum();
+        let bytes = items.iter().map(bytes_of).sum();
         let begun = Instant::now();
         let shortest = items.iter().map(|item| item.time_left).min().unwrap_or_default();
         // A lease of 1 s that took long to commit must still leave time to read.
@@ -190,6 +191,12 @@ impl<'a> Reservation<'a> {
         self.budget = Some(budget);
         Ok(())
     }
+}
+
+/// What an item takes in an answer, with its checkpoint.
+fn bytes_of(item: &Item) -> usize {
+    let error = item.last_error.as_deref().map_or(0, str::len);
+    PER_ROW + item.content.full_len() + item.flow.as_deref().map_or(0, Flow::delivered_len) + error
 }
 
 /// Gives items back when it is dropped.

@@ -2,9 +2,12 @@
 
 mod answered;
 mod bodies;
+mod commit;
 mod filter;
 mod find;
 mod flows;
+mod job;
+mod kept;
 mod memory;
 mod moves;
 mod new_items;
@@ -22,6 +25,7 @@ mod topics;
 mod tracebacks;
 mod whole_flows;
 
+use std::convert::identity;
 use std::sync::Arc;
 
 use tonic::{Request, Response, Status};
@@ -47,16 +51,16 @@ use crate::net::proto::{
     CheckLeasesResponse, CheckReleaseRequest, CheckReleaseResponse, CommitRequest, CommitResponse,
     DeleteQueueRequest, DeleteQueueResponse, DeleteScheduleRequest, DeleteScheduleResponse,
     FindItemsRequest, FindItemsResponse, FreeKeyRequest, FreeKeyResponse, GetItemRequest,
-    GetItemResponse, GetKeyRequest, GetKeyResponse, GetQueueRequest, GetQueueResponse,
-    ListItemsRequest, ListItemsResponse, ListQueuesRequest, ListQueuesResponse, ListResultsRequest,
-    ListResultsResponse, ListSchedulesRequest, ListSchedulesResponse, ListSubscriptionsRequest,
-    ListSubscriptionsResponse, MoveItemsByIdRequest, MoveItemsByIdResponse, MoveItemsRequest,
-    MoveItemsResponse, PublishRequest, PublishResponse, PushRequest, PushResponse, Queue,
-    ReceiveRequest, ReceiveResponse, ReleaseRequest, ReleaseResponse, RemoveItemsRequest,
-    RemoveItemsResponse, RenewRequest, RenewResponse, RetryItemsRequest, RetryItemsResponse,
-    SaveRequest, SaveResponse, SendSignalRequest, SendSignalResponse, SetQueueRequest,
-    SetQueueResponse, SetScheduleRequest, SetScheduleResponse, SubscribeRequest, SubscribeResponse,
-    UnsubscribeRequest, UnsubscribeResponse,
+    GetItemResponse, GetJobRequest, GetJobResponse, GetKeyRequest, GetKeyResponse, GetQueueRequest,
+    GetQueueResponse, ListItemsRequest, ListItemsResponse, ListQueuesRequest, ListQueuesResponse,
+    ListResultsRequest, ListResultsResponse, ListSchedulesRequest, ListSchedulesResponse,
+    ListSubscriptionsRequest, ListSubscriptionsResponse, MoveItemsByIdRequest,
+    MoveItemsByIdResponse, MoveItemsRequest, MoveItemsResponse, PublishRequest, PublishResponse,
+    PushRequest, PushResponse, Queue, ReceiveRequest, ReceiveResponse, ReleaseRequest,
+    ReleaseResponse, RemoveItemsRequest, RemoveItemsResponse, RenewRequest, RenewResponse,
+    RetryItemsRequest, RetryItemsResponse, SaveRequest, SaveResponse, SendSignalRequest,
+    SendSignalResponse, SetQueueRequest, SetQueueResponse, SetScheduleRequest, SetScheduleResponse,
+    SubscribeRequest, SubscribeResponse, UnsubscribeRequest, UnsubscribeResponse,
 };
 use crate::server::callers::Right;
 use crate::server::monitor::Grace;
@@ -87,11 +91,22 @@ impl QueuesService {
     }
 
     async fn execute(&self, call: Call, check: Check, work: JobOp) -> Result<Answered, Status> {
+        self.execute_as(call, check, work, identity).await
+    }
+
+    /// `shown` says what the caller learns of a rejection.
+    async fn execute_as(
+        &self,
+        call: Call,
+        check: Check,
+        work: JobOp,
+        shown: impl FnOnce(Rejection) -> Rejection,
+    ) -> Result<Answered, Status> {
         check.finish().map_err(Failure::Invalid)?;
         let (work, viewer) = (Arc::new(work), call.viewer());
         let executed = self.executor.execute(call, Command::Job(Arc::clone(&work))).await?;
         let Executed { sequence, duplicate, result } = executed;
-        match result {
+        match result.map_err(shown) {
             Ok(Reply::Job(done)) => Ok(Answered { work, done, sequence, duplicate }),
             Ok(reply) => panic!("a call of Queues was answered {reply:?}"),
             Err(rejection) => {
@@ -161,22 +176,7 @@ impl Queues for QueuesService {
         &self,
         request: Request<CommitRequest>,
     ) -> Result<Response<CommitResponse>, Status> {
-        let mut call = Call::of(&request);
-        let mut check = self.check_of_jobs(&request);
-        let CommitRequest { acks, pushes, request, must_exist, results, exceed_limits } =
-            request.into_inner();
-        call.request = check.request(request);
-        if exceed_limits && acks.is_empty() {
-            check.wrong("exceed_limits", "is set, but needs acks");
-        }
-        call.terms.exceeds_limits = exceed_limits;
-        let work = check.commit(acks, pushes, results);
-        call.must_exist(must_exist && work.queues().next().is_some());
-        let answered = self.execute(call, check, work).await?;
-        let Copies { stored, dropped } = answered.copies();
-        let (ids, Answered { sequence, duplicate, .. }) = (answered.ids(), answered);
-        let skipped = ids.iter().map(|id| u32::from(*id == 0)).sum();
-        Ok(Response::new(CommitResponse { skipped, duplicate, sequence, ids, stored, dropped }))
+        self.commit_with_results(request).await.map(Response::new)
     }
 
     async fn receive(
@@ -373,7 +373,7 @@ impl Queues for QueuesService {
         call.method = Some("FindItems");
         let nothing = |queue| JobOp::ListItems { queue, state: None, after: u64::MAX, most: 1 };
         if let Some((queue, _)) = &search.filter.parent {
-            std::mem::take(&mut check).finish().map_err(Failure::Invalid)?;
+            check.so_far()?;
             self.executor.require(&call, nothing(queue.clone()).into())?;
         }
         let Answered { sequence, .. } =
@@ -485,6 +485,13 @@ impl Queues for QueuesService {
         let work = check.free_key(request.into_inner());
         let (count, sequence) = self.execute(call, check, work).await?.changed();
         Ok(Response::new(FreeKeyResponse { freed: count > 0, sequence, count }))
+    }
+
+    async fn get_job(
+        &self,
+        request: Request<GetJobRequest>,
+    ) -> Result<Response<GetJobResponse>, Status> {
+        self.job_or_wait(request).await
     }
 
     async fn get_item(

@@ -64,7 +64,7 @@ impl QueuesService {
         let deserted = returns.then(|| queues.clone());
         let work = JobOp::Receive { queues, most, lease, extras };
         if deserted.is_some() || !unanswered.is_empty() {
-            std::mem::take(&mut check).finish().map_err(Failure::Invalid)?;
+            check.so_far()?;
             self.executor.require(&call, work.clone().into())?;
         }
         if let Some(queues) = deserted {

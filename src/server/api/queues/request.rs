@@ -1,6 +1,7 @@
 //! Validates a request of `Queues` before it becomes an operation.
 
 use std::collections::BTreeSet;
+use std::mem::take;
 use std::time::Duration;
 
 use tonic::Request;
@@ -13,6 +14,7 @@ use crate::model::operation::work::{By, JobOp, ReceiveExtras, Released, Report, 
 use crate::model::operation::{RequestName, Timing};
 use crate::net::proto;
 use crate::server::api::deadline::{self, Arrived};
+use crate::server::api::errors::Failure;
 use crate::server::api::request::{self, Violation};
 
 /// The default page size for queues and items.
@@ -302,6 +304,12 @@ impl Check {
             worker: (!worker.is_empty()).then(|| self.name("worker", worker).into()),
             ..ReceiveExtras::default()
         }
+    }
+
+    /// Ends the check if something is wrong already.
+    pub(super) fn so_far(&mut self) -> Result<(), Failure> {
+        let (names, violations) = (take(&mut self.names), take(&mut self.violations));
+        Self { names, violations, ..Self::default() }.finish().map_err(Failure::Invalid)
     }
 
     /// Gives what is wrong, if anything.

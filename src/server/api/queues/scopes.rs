@@ -20,8 +20,8 @@ pub(super) fn implied(item: &NewItem, topic: Option<&Arc<str>>) -> Option<Arc<st
     topic.cloned().or_else(task)
 }
 
-/// A task's name can be longer than a scope. The libraries shorten it alike when they look for a job by its key.
-fn shortened(name: &str) -> Arc<str> {
+/// A text that fits into a name, a key or a scope. The libraries shorten theirs alike.
+pub(super) fn shortened(name: &str) -> Arc<str> {
     if name.len() <= MAX_NAME {
         return name.into();
     }

@@ -16,7 +16,7 @@ impl Check {
         Some(topic).filter(|topic| is_topic(topic) && (1..=MAX_NAME).contains(&topic.len()))
     }
 
-    fn pattern(&mut self, field: &str, pattern: String) -> TopicPattern {
+    pub(super) fn pattern(&mut self, field: &str, pattern: String) -> TopicPattern {
         TopicPattern::new(&self.name(field, pattern)).unwrap_or_else(|| {
             self.wrong(
                 field,

@@ -14,6 +14,8 @@ use crate::server::api::bounds::long_answers::Share;
 pub(in crate::server::api) enum Pool {
     Calls,
     Waits,
+    /// Calls of `GetJob` that wait. They take no place from workers.
+    JobWaits,
     /// Acks and renewals for which `Calls` has no place.
     Finishes,
     /// Probes and admins' calls, likewise.
@@ -29,9 +31,10 @@ pub(in crate::server::api) enum Pool {
     SqsBodies,
 }
 
-pub(super) const POOLS: [Pool; 11] = [
+pub(super) const POOLS: [Pool; 12] = [
     Pool::Calls,
     Pool::Waits,
+    Pool::JobWaits,
     Pool::Finishes,
     Pool::Probes,
     Pool::Checks,
@@ -48,6 +51,7 @@ impl Pool {
         match self {
             Self::Calls => capacity.calls,
             Self::Waits => capacity.waits(),
+            Self::JobWaits => capacity.job_waits(),
             Self::Finishes => capacity.finishes,
             Self::Probes => capacity.probes,
             Self::Checks => capacity.probes + capacity.finishes,
@@ -63,7 +67,7 @@ impl Pool {
     /// Its word in errors and metrics, and what people call it.
     fn names(self) -> (&'static str, &'static str) {
         match self {
-            Self::Calls | Self::Finishes | Self::Probes | Self::Checks => {
+            Self::Calls | Self::JobWaits | Self::Finishes | Self::Probes | Self::Checks => {
                 ("calls", "calls in progress")
             }
             Self::Waits => (Resource::Waits.name(), "waiting receives"),

@@ -191,6 +191,7 @@ service! {
     list_items ListItemsRequest ListItemsResponse,
     remove_items RemoveItemsRequest RemoveItemsResponse,
     commit CommitRequest CommitResponse,
+    get_job GetJobRequest GetJobResponse,
     get_item GetItemRequest GetItemResponse,
     set_schedule SetScheduleRequest SetScheduleResponse,
     delete_schedule DeleteScheduleRequest DeleteScheduleResponse,

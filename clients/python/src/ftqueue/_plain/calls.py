@@ -35,6 +35,7 @@ CALLS = {
     'DeleteQueue': Call('REPEAT_UNSAFE', []),
     'ListQueues': Call('REPEAT_SAFE', []),
     'ListItems': Call('REPEAT_SAFE', []),
+    'GetJob': Call('REPEAT_SAFE', []),
     'GetItem': Call('REPEAT_SAFE', []),
     'FindItems': Call('REPEAT_SAFE', []),
     'ChangeItems': Call('REPEAT_UNSAFE', [('action', 3, 'REPEAT_SAFE'), ('action', 4, 'REPEAT_SAFE'), ('before_lease', None, 'REPEAT_SAFE')]),

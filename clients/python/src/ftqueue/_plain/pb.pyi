@@ -828,12 +828,22 @@ class CommitRequest(_message.Message):
     def __init__(self, acks: _Optional[_Iterable[int]] = ..., pushes: _Optional[_Iterable[_Union[Batch, _Mapping]]] = ..., request: _Optional[_Union[RequestName, _Mapping]] = ..., must_exist: _Optional[bool] = ..., results: _Optional[_Iterable[_Union[NewResult, _Mapping]]] = ..., exceed_limits: _Optional[bool] = ...) -> None: ...
 
 class NewResult(_message.Message):
-    __slots__ = ("lease", "body")
+    __slots__ = ("lease", "body", "json", "keep", "task", "typed", "progress")
     LEASE_FIELD_NUMBER: _ClassVar[int]
     BODY_FIELD_NUMBER: _ClassVar[int]
+    JSON_FIELD_NUMBER: _ClassVar[int]
+    KEEP_FIELD_NUMBER: _ClassVar[int]
+    TASK_FIELD_NUMBER: _ClassVar[int]
+    TYPED_FIELD_NUMBER: _ClassVar[int]
+    PROGRESS_FIELD_NUMBER: _ClassVar[int]
     lease: int
     body: bytes
-    def __init__(self, lease: _Optional[int] = ..., body: _Optional[bytes] = ...) -> None: ...
+    json: str
+    keep: _duration_pb2.Duration
+    task: str
+    typed: str
+    progress: Progress
+    def __init__(self, lease: _Optional[int] = ..., body: _Optional[bytes] = ..., json: _Optional[str] = ..., keep: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., task: _Optional[str] = ..., typed: _Optional[str] = ..., progress: _Optional[_Union[Progress, _Mapping]] = ...) -> None: ...
 
 class CommitResponse(_message.Message):
     __slots__ = ("skipped", "duplicate", "sequence", "ids", "stored", "dropped")
@@ -1401,6 +1411,74 @@ class ListItemsResponse(_message.Message):
     next_page_token: str
     sequence: int
     def __init__(self, items: _Optional[_Iterable[_Union[Item, _Mapping]]] = ..., next_page_token: _Optional[str] = ..., sequence: _Optional[int] = ...) -> None: ...
+
+class GetJobRequest(_message.Message):
+    __slots__ = ("queue", "id", "key", "key_scope", "task", "topics", "wait", "as_text")
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    KEY_SCOPE_FIELD_NUMBER: _ClassVar[int]
+    TASK_FIELD_NUMBER: _ClassVar[int]
+    TOPICS_FIELD_NUMBER: _ClassVar[int]
+    WAIT_FIELD_NUMBER: _ClassVar[int]
+    AS_TEXT_FIELD_NUMBER: _ClassVar[int]
+    queue: str
+    id: int
+    key: str
+    key_scope: str
+    task: str
+    topics: _containers.RepeatedScalarFieldContainer[str]
+    wait: _duration_pb2.Duration
+    as_text: bool
+    def __init__(self, queue: _Optional[str] = ..., id: _Optional[int] = ..., key: _Optional[str] = ..., key_scope: _Optional[str] = ..., task: _Optional[str] = ..., topics: _Optional[_Iterable[str]] = ..., wait: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., as_text: _Optional[bool] = ...) -> None: ...
+
+class GetJobResponse(_message.Message):
+    __slots__ = ("state", "id", "item", "result", "progress", "error", "sequence")
+    class State(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        STATE_UNSPECIFIED: _ClassVar[GetJobResponse.State]
+        STATE_READY: _ClassVar[GetJobResponse.State]
+        STATE_RUNNING: _ClassVar[GetJobResponse.State]
+        STATE_DELAYED: _ClassVar[GetJobResponse.State]
+        STATE_WAITING: _ClassVar[GetJobResponse.State]
+        STATE_DEAD: _ClassVar[GetJobResponse.State]
+        STATE_DONE: _ClassVar[GetJobResponse.State]
+        STATE_GONE: _ClassVar[GetJobResponse.State]
+    STATE_UNSPECIFIED: GetJobResponse.State
+    STATE_READY: GetJobResponse.State
+    STATE_RUNNING: GetJobResponse.State
+    STATE_DELAYED: GetJobResponse.State
+    STATE_WAITING: GetJobResponse.State
+    STATE_DEAD: GetJobResponse.State
+    STATE_DONE: GetJobResponse.State
+    STATE_GONE: GetJobResponse.State
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    ITEM_FIELD_NUMBER: _ClassVar[int]
+    RESULT_FIELD_NUMBER: _ClassVar[int]
+    PROGRESS_FIELD_NUMBER: _ClassVar[int]
+    ERROR_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    state: GetJobResponse.State
+    id: int
+    item: Item
+    result: JobResult
+    progress: Progress
+    error: str
+    sequence: int
+    def __init__(self, state: _Optional[_Union[GetJobResponse.State, str]] = ..., id: _Optional[int] = ..., item: _Optional[_Union[Item, _Mapping]] = ..., result: _Optional[_Union[JobResult, _Mapping]] = ..., progress: _Optional[_Union[Progress, _Mapping]] = ..., error: _Optional[str] = ..., sequence: _Optional[int] = ...) -> None: ...
+
+class JobResult(_message.Message):
+    __slots__ = ("json", "task", "typed", "lost")
+    JSON_FIELD_NUMBER: _ClassVar[int]
+    TASK_FIELD_NUMBER: _ClassVar[int]
+    TYPED_FIELD_NUMBER: _ClassVar[int]
+    LOST_FIELD_NUMBER: _ClassVar[int]
+    json: str
+    task: str
+    typed: str
+    lost: bool
+    def __init__(self, json: _Optional[str] = ..., task: _Optional[str] = ..., typed: _Optional[str] = ..., lost: _Optional[bool] = ...) -> None: ...
 
 class GetItemRequest(_message.Message):
     __slots__ = ("queue", "id", "key", "as_text", "key_scope")

@@ -28,7 +28,7 @@ pub(in crate::core::jobs::queue) struct Kept {
 #[derive(Clone, Debug)]
 struct Class(u8, Scope);
 
-const HOLDS: [Hold; 3] = [Hold::Waits, Hold::Runs, Hold::Dead];
+pub(in crate::core::jobs::queue) const HOLDS: [Hold; 3] = [Hold::Waits, Hold::Runs, Hold::Dead];
 /// In place of a hold, for the further entry of a debounced dead letter.
 const LETTER: u8 = 3;
 const HAS_SCOPE: u8 = 4;

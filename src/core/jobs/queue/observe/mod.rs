@@ -3,6 +3,7 @@
 //! ```text
 //! search   a key, a group or a message, without knowing its queue
 //! find     items that match a filter, and what they wait for
+//! job      one job, by its key or its lease
 //! facts    one queue at one moment
 //! demand   how many of its jobs could be running at once
 //! stats    all queues, in steps
@@ -23,6 +24,7 @@ pub(super) mod facts;
 mod find;
 mod held;
 pub(super) mod holders;
+mod job;
 pub(super) mod lookup;
 pub(super) mod on_disk;
 mod search;
