@@ -119,7 +119,6 @@ def test_check_prints_the_drift_and_changes_nothing(shared, tmp_path):
     client.delete_schedule("default", "poll")
     client.subscribe("events", "order.*", lossy=True)
     client.delete_queue("failed")
-    client.set_queue("ftqueue.results.default", max_age=5)
     before = client.list_queues(), client.list_schedules("default")
     code, lines = check()
     assert (code, before) == (1, (client.list_queues(), client.list_schedules("default")))
@@ -132,7 +131,6 @@ def test_check_prints_the_drift_and_changes_nothing(shared, tmp_path):
         "schedule 'poll': it is missing in the cluster",
         "schedule 'old': the code no longer has it",
         "queue 'events': subscription 'order.*': lossy is True in the cluster, and False in the code",
-        "queue 'ftqueue.results.default': max_age is 5 in the cluster, and 60 in the code",
     ]
 
 
@@ -168,17 +166,6 @@ def test_a_result_stays_for_the_time_of_its_own_task(fake_or_shared, app):
     assert (brief.status(ids[0]).state, lasting.result(ids[1])) == ("gone", 2)
     with pytest.raises(ftqueue.NoResult):
         brief.result(key="brief")
-
-
-def test_a_waiter_drops_a_result_that_an_older_worker_has_kept_for_too_long(shared, app):
-    brief = app.task(lambda job: 1, name="brief", keep_result=1)
-    id = brief.send()
-    entry = ftqueue.NewItem('{"value": 1}', key=f"id/{id}", delay=timedelta(days=366))
-    app.client.commit(app.client.receive("default"), {"ftqueue.results.default": [entry]})
-    until(lambda: brief.status(id).state == "gone")
-    with pytest.raises(ftqueue.NoResult):
-        brief.result(id)
-    assert ftqueue.App().task(lambda job: 1, name="brief", keep_result=600).result(id) == 1
 
 
 def test_a_snooze_for_a_header_that_is_missing():

@@ -15,7 +15,6 @@ from test_deploys import working
 
 import ftqueue
 from ftqueue import JobFailed, NewItem, NoResult
-from ftqueue._tasks import results
 
 pytestmark = pytest.mark.ftqueue(replicas=1)
 RESULTS = "ftqueue.results.default"
@@ -24,6 +23,10 @@ RESULTS = "ftqueue.results.default"
 @dataclasses.dataclass
 class Price:
     amount: Decimal
+
+
+def times_in(client, queue):
+    return [(item.remove_time - item.push_time).total_seconds() for item in client.list_items(queue)]
 
 
 def echoing(keep_result=600, **options):
@@ -56,7 +59,7 @@ def test_all_waiters_get_the_value_after_the_attempt_that_succeeds(client):
         echo.result(id)
     app.run(queues=["other"], until_empty=True)
     assert elsewhere.result(other) == [1]
-    assert [client.get_queue(name).policy.max_age for name in (RESULTS, "ftqueue.results.other")] == [600, 600]
+    assert times_in(client, RESULTS) + times_in(client, "ftqueue.results.other") == [600] * 3
     assert counts(client, RESULTS) == (0, 0, 2, 0)
 
 
@@ -115,7 +118,7 @@ def test_a_dead_job_does_not_stand_for_a_later_one_whose_key_is_kept(fake_or_sha
     def after(card, **options):
         charge.using(**options).send(card)
         fake_or_shared.run(app, raise_errors=False)
-        if keep_result:
+        if keep_result and card == "new":
             # As if their time were over.
             app.client.remove_items("ftqueue.results.default", state="delayed")
         return charge.status(key=options.get("key", "7")).state
@@ -195,14 +198,7 @@ def test_a_queue_that_is_created_again_does_not_get_the_old_results(cluster, cli
         client.delete_queue("default")
 
 
-def test_results_never_stay_for_ever(cluster, client, monkeypatch):
-    cluster.run(echoing(900, name="shop")[0])
-    # Neither a shorter time nor a rollback takes results away early, or leaves them without a bound.
-    cluster.run(echoing(600, name="shop")[0])
-    cluster.run(echoing(None, name="shop")[0])
-    assert client.get_queue(RESULTS).policy.max_age == 900
-
-    monkeypatch.setattr(results, "_CHECK_EVERY", 0)
+def test_results_never_stay_for_ever(client):
     app, echo = echoing(1)
     with working(app):
         # A waiter could miss a result that stays for only a second.
@@ -211,7 +207,7 @@ def test_results_never_stay_for_ever(cluster, client, monkeypatch):
         client.delete_queue(RESULTS)
         id = echo.send()
         until(lambda: counts(client, "default") == (0, 0, 0, 0))
-    assert client.get_queue(RESULTS).policy.max_age == 1
+    assert RESULTS in [queue.name for queue in client.list_queues()]
     until(lambda: counts(client, RESULTS) == (0, 0, 0, 0))
     with pytest.raises(NoResult):
         echo.result(id)
@@ -223,7 +219,47 @@ def test_results_of_another_queue_stay_as_long_as_their_task_asks(cluster, clien
     for task in (brief, lasting, brief):
         task.using(queue="other").send()
     cluster.run(app, queues=["other"], concurrency=1)
-    assert client.get_queue("ftqueue.results.other").policy.max_age == 900
+    assert times_in(client, "ftqueue.results.other") == [60, 900, 60]
+
+
+def test_a_subscriber_finds_the_result_of_an_event_with_any_scope(cluster, client):
+    app = ftqueue.App(name="shop")
+    ship = app.task(lambda job, box: box, name="ship", topic="paid", keep_result=600)
+    app.declare()
+    for box, scope in enumerate(["paid", "orders"]):
+        client.publish("paid", [NewItem(json.dumps({"box": box}), key="7", key_scope=scope)])
+        cluster.run(app)
+        assert ship.result(key="7") == box
+
+
+def test_a_finished_job_keeps_its_last_progress(cluster, client):
+    app = ftqueue.App()
+
+    @app.task(keep_result=600)
+    def count(job):
+        for done in range(1, 6):
+            job.progress(done, 5)
+
+    id = count.send()
+    cluster.run(app)
+    assert (count.status(id).state, count.status(id).done, count.status(id).total) == ("done", 5, 5)
+
+
+def test_a_waiter_makes_one_call_and_many_leave_connections_for_other_calls(cluster, client):
+    app, echo = echoing()
+    ids = echo.send_many([{"value": value} for value in range(50)])
+    passing = Fake(GetJob=lambda request: forward(cluster.endpoints[0], "GetJob", request))
+    with passing, ftqueue.testing.redirect_apps(ftqueue.Client(passing.endpoint)), pytest.raises(TimeoutError):
+        echo.result(ids[0], timeout=0.5)
+    assert 1 <= len(passing.requests) <= 2
+
+    async def wait_for_all():
+        return await asyncio.gather(*map(echo.result_async, ids))
+
+    with ThreadPoolExecutor() as pool:
+        waiting = pool.submit(asyncio.run, wait_for_all())
+        with working(app):
+            assert waiting.result() == list(range(50))
 
 
 def test_a_worker_in_another_language_can_write_a_result(client):
@@ -242,16 +278,14 @@ def test_a_waiter_outlasts_an_outage(cluster, client):
     id = echo.send(7)
     cluster.run(app)
     down = refuse("UNAVAILABLE", "NO_VIEW")
-    with Fake(GetItem=down) as fake, ftqueue.testing.redirect_apps(ftqueue.Client(fake.endpoint, timeout=1)):
+    with Fake(GetJob=down) as fake, ftqueue.testing.redirect_apps(ftqueue.Client(fake.endpoint, timeout=1)):
         with pytest.raises(ftqueue.Unavailable):
             echo.result(id, timeout=0)
         until_up = len(fake.requests) * 3
-        fake.calls["GetItem"] = lambda request: (down if len(fake.requests) < until_up else up)(request)
+        fake.calls["GetJob"] = lambda request: (down if len(fake.requests) < until_up else up)(request)
 
         def up(request):
-            if request.queue == "default":
-                refuse("NOT_FOUND", "ITEM_NOT_FOUND", sequence="1")(request)
-            return forward(cluster.endpoints[0], "GetItem", request)
+            return forward(cluster.endpoints[0], "GetJob", request)
 
         assert echo.result(id) == 7
 
@@ -259,9 +293,9 @@ def test_a_waiter_outlasts_an_outage(cluster, client):
 @pytest.mark.ftqueue(replicas=1, secure=True)
 def test_the_rights_of_the_page_are_enough(cluster, client):
     rights = {
-        "worker": {"work": ["default"], "push": [RESULTS]},
-        "web": {"push": ["default"], "read": ["default", RESULTS]},
-        "sender": {"push": ["default"], "read": ["default"]},
+        "worker": {"work": ["default"]},
+        "web": {"push": ["default"], "read": ["default"]},
+        "sender": {"push": ["default"]},
     }
     with (cluster.folder / "certs" / "callers.toml").open("a") as callers:
         for name, lists in rights.items():
@@ -277,15 +311,9 @@ def test_the_rights_of_the_page_are_enough(cluster, client):
     app, echo = echoing()
     with acting("web"):
         id = echo.send(7)
-    with (
-        acting("worker"),
-        pytest.raises(ftqueue.Denied, match=f"workers the permissions push and manage on '{RESULTS}'"),
-    ):
-        app.run(until_empty=True)
-    echoing(300)[0].declare()
     with acting("worker"):
         app.run(until_empty=True)
-    with acting("sender"), pytest.raises(ftqueue.Denied, match=f"give waiters the permission read on '{RESULTS}'"):
+    with acting("sender"), pytest.raises(ftqueue.Denied, match="read"):
         echo.result(id)
     client.send("hidden", "x")
     client.set_queue("default", dead_queue="hidden")

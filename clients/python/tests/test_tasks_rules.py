@@ -162,7 +162,7 @@ def test_a_subscriber_changes_jobs_without_the_permission_read(shared, topics):
     app.publish("doc.new", key="7")
     if "*" not in topics:
         bill.send()
-    with proxy(shared, GetItem=deny, FindItems=deny, ChangeFlow=change, SendSignal=change):
+    with proxy(shared, GetJob=deny, GetItem=deny, FindItems=deny, ChangeFlow=change, SendSignal=change):
         index.signal("7", "go")
         assert [index.cancel(key="7"), index.retry(key="7")] == [1, 1]
 

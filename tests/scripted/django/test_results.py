@@ -41,7 +41,8 @@ def test_a_result_follows_its_job(client):
     assert (again.id, again.args, again.kwargs, again.backend) == (result.id, [1], {"second": 2}, "kept")
     with pytest.raises(TaskResultMismatch):
         make.get_result(result.id)
-    assert client.get_queue("ftqueue.results.default").policy.max_age == 600
+    kept = client.list_items("ftqueue.results.default")
+    assert {(item.remove_time - item.push_time).total_seconds() for item in kept} == {600}
 
 
 def test_a_dead_item_has_failed(client):

@@ -124,15 +124,7 @@ def test_a_worker_that_is_refused_from_its_start_ends(bench, wrong):
 
 
 @probed
-@pytest.mark.parametrize(
-    ("new", "lack"),
-    [
-        ({"topic_queue": "pdf"}, "work on queue pdf"),
-        ({"topic_queue": QUEUE, "keep_result": 60}, "manage on queue ftqueue.results.jobs"),
-    ],
-    ids=["work", "results"],
-)
-def test_a_release_that_lacks_a_permission_ends_before_it_changes_anything(bench, new, lack):
+def test_a_release_that_lacks_a_permission_ends_before_it_changes_anything(bench):
     def stored():
         schedules = [it.name for it in bench.client.list_schedules(QUEUE)]
         subscriptions = [(it.queue, it.pattern) for it in bench.client.list_subscriptions()]
@@ -149,9 +141,9 @@ def test_a_release_that_lacks_a_permission_ends_before_it_changes_anything(bench
     before, ids = stored(), bench.send("sleep")
     assert before[:2] == (["report"], [(QUEUE, "paid")])
 
-    bench.start(topic="sent", **new, app="shop")
+    bench.start(topic="sent", topic_queue="pdf", app="shop")
     assert bench.worker.wait(PATIENCE) == 1
-    assert f"lacks the right {lack}" in bench.log()
+    assert "lacks the right work on queue pdf" in bench.log()
     assert stored() == before
     assert [(it.id, it.attempts) for it in bench.jobs("ready")] == [(*ids, 0)]
 

@@ -9,7 +9,7 @@ from .._flows.pause import pause
 from .._flows.values import Ending
 from .._plain import flows, pb
 from .._plain.steps import run
-from .._tasks import outcome
+from .._tasks import outcome, results
 from .._tasks.app import App
 from .._tasks.job import FlowError, Job
 from .._tasks.local import Local
@@ -101,15 +101,12 @@ class Attempts:
     def _succeeded(self, job: Job) -> Exception | None:
         """Returns the refusal of its follow-ups, if that is final."""
         ending = job._ending or Ending()
-        results = {job.item.lease: ending.result} if ending.result else {}
         try:
             if not ending.is_done:
                 if back := run(pause(self._client._session, job, ending)):
                     self._release(job, back)
             else:
-                self._client.commit(
-                    [job.item], job.follow_ups, publishes=job.events, siblings=job._siblings, results=results
-                )
+                run(results.commit(self._client._session, job, ending.result))
         except LeaseLost:
             pass
         except Full as error:

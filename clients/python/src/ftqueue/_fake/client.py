@@ -31,7 +31,7 @@ class Watch:
 
     def count_looks(self, method: str, response: Any) -> None:
         """Otherwise a test that has forgotten to run its jobs would hang."""
-        if method != "GetItem" or self.running:
+        if method != "GetJob" or self.running:
             self._looks.clear()
         elif response.item.state in (pb.Item.STATE_READY, pb.Item.STATE_DELAYED):
             self._looks[job := (response.item.queue, response.item.id)] += 1
@@ -47,6 +47,9 @@ class _WatchedSession(Session):
     watch: Watch = dataclasses.field(default_factory=Watch)
 
     def call(self, method: str, request: Any, **options: Any) -> Steps[Any]:
+        if method == "GetJob":
+            # No job runs meanwhile, unless another thread runs it.
+            options["wait"] = 0
         response = yield from super().call(method, request, **options)
         self.watch.note_due_times(request)
         self.watch.count_looks(method, response)

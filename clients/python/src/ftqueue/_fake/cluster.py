@@ -89,7 +89,7 @@ class FakeCluster:
             task._app.declare()
         hidden, internal = (
             (pb.ListedJob.END_REMOVED, pb.ListedJob.END_PUBLISHED),
-            (results.queue_of(""), register.PREFIX),
+            (results.PREFIX, register.PREFIX),
         )
         jobs = [each for each in self._listed() if each.end not in hidden and not each.item.queue.startswith(internal)]
         # A dead letter is listed where it died.
@@ -186,7 +186,7 @@ class FakeCluster:
 
     async def _take_of(self, task: Any) -> Item | None:
         jobs = [each.item for each in self._listed() if not each.end and is_for(task, each.item)]
-        jobs = [job for job in jobs if not job.queue.startswith(results.queue_of(""))]
+        jobs = [job for job in jobs if not job.queue.startswith(results.PREFIX)]
         # A dead letter, and a job that would only go on waiting, must not hide one that can run.
         jobs.sort(key=lambda job: job.HasField("source") or job.saved.wait_for.state == pb.SignalWait.STATE_WAITING)
         for job in jobs:

@@ -73,6 +73,7 @@ def conclude(task: Task[Any], job: Job, value: object) -> Steps[None]:
         flow = _flow_of(job)
         yield from flow.finish()
         version = flow.saver.version if flow.saver.children.total else 0
+        job._progress = flow.saver.progress
     task._returned(job, value)
     result = _result(task, job, value) if job._label else None
     job._ending = Ending(version, result=result) if version or result or job._siblings else None

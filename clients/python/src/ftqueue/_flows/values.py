@@ -5,6 +5,8 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, TypedDict
 
+from ..values import Progress
+
 if TYPE_CHECKING:
     from typing_extensions import TypeVar
 
@@ -100,3 +102,13 @@ def to_object(data: bytes) -> dict[str, Any]:
     except (ValueError, RecursionError):
         return {}
     return plain if isinstance(plain, dict) else {}
+
+
+@dataclass(frozen=True, slots=True)
+class Kept:
+    """A result that the cluster keeps for so many `seconds`, with the job's last progress."""
+
+    json: str
+    typed: str
+    seconds: float
+    progress: Progress | None

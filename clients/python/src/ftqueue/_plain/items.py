@@ -16,6 +16,7 @@ Leases = Iterable[Item | int]
 _LONGEST_WAIT = 40.0
 # The most seconds between two tries of a Receive that cannot wait.
 _POLL = 1.0
+_Batches = Mapping[str, Iterable[NewItem | bytes | str]]
 
 
 def send(
@@ -91,16 +92,21 @@ def commit(
     Raises:
         LeaseLost: One of the leases no longer counts.
     """
-    batches = convert.for_queues(pushes) + convert.for_queues(siblings, siblings=True)
-    batches += [pb.Batch(topic=topic, items=convert.new_items(items)) for topic, items in (publishes or {}).items()]
-    request = pb.CommitRequest(acks=_numbers(acks), pushes=[batch for batch in batches if batch.items])
-    request.exceed_limits = exceed_limits
+    request = commit_request(acks, pushes, publishes, siblings, exceed_limits)
     for lease, body in (results or {}).items():
         request.results.add(lease=lease, body=body.encode() if isinstance(body, str) else body)
     if not (request.acks or request.pushes or request.results):
         return []
     answer = yield from session.call_once("Commit", request, request_id)
     return [id or None for id in answer.ids]
+
+
+def commit_request(
+    acks: Leases, pushes: _Batches | None, publishes: _Batches | None, siblings: _Batches | None, exceed_limits: bool
+) -> pb.CommitRequest:
+    batches = convert.for_queues(pushes) + convert.for_queues(siblings, siblings=True)
+    batches += [pb.Batch(topic=topic, items=convert.new_items(items)) for topic, items in (publishes or {}).items()]
+    return pb.CommitRequest(acks=_numbers(acks), pushes=[it for it in batches if it.items], exceed_limits=exceed_limits)
 
 
 def receive(

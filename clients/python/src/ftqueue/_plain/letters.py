@@ -1,7 +1,6 @@
 """Finds a job that has gone to a dead-letter queue."""
 
 import contextlib
-import dataclasses
 from collections.abc import Callable
 
 from ..errors import Denied, NotFound
@@ -37,16 +36,6 @@ def locate(
         for place in (yield from places(session, queue)):
             if item := (yield from _search(session, place, wanted, key_scope)):
                 return item
-    return None
-
-
-def find(
-    session: Session, queue: str, *, id: int | None = None, key: str | None = None, key_scope: str = ""
-) -> Steps[Item | None]:
-    """The same as a dead item of `queue`."""
-    item = yield from locate(session, queue, id=id, key=key, key_scope=key_scope)
-    if item and (source := item.source):
-        return dataclasses.replace(item, queue=queue, id=source.id, attempts=source.attempts, state="dead")
     return None
 
 

@@ -2,6 +2,7 @@
 
 import os
 import random
+import threading
 import time
 from dataclasses import dataclass
 from typing import Any
@@ -21,6 +22,8 @@ from .unanswered import Unanswered
 _SHORTEST_TRY = 0.25
 _FIRST_PAUSE = 0.05
 _LONGEST_PAUSE = 1.0
+# How many calls can wait for the ends of jobs at a time.
+_JOB_WAITS = 8
 # The caller gets the least vague error of all tries. A replica's answer says more than a failure to reach it.
 _VAGUENESS = {"NOT_SENT": 3, "NOT_CONNECTED": 2, "CONNECTION_LOST": 1, "NO_ANSWER": 1}
 # It grows at each fork, because a process can get the id of an ancestor that has ended.
@@ -37,6 +40,7 @@ class Connections:
         self.names = Names()
         self.unanswered = Unanswered()
         self.waits = Waits()
+        self.job_waits = threading.Semaphore(_JOB_WAITS)
 
 
 class Shared:
@@ -107,7 +111,7 @@ class Session:
         """Tries the replicas in turn until one answers, an error is final, or the deadline passes.
 
         Args:
-            wait: How many seconds a Receive asks the replica to wait for items.
+            wait: How many seconds a Receive or a GetJob asks the replica to wait.
             repeatable: Try again after a try of unknown outcome, even if the call's options say that this is unsafe.
         """
         connections = self.shared.connections()
@@ -130,7 +134,7 @@ class Session:
             link = result = yield from replicas.link(min(deadline, time.monotonic() + self.timeout))
             if not isinstance(link, Error):
                 now = time.monotonic()
-                # After a failure a Receive does not wait for items, because only the client's timeout is left.
+                # After a failure a call does not wait, because only the client's timeout is left.
                 rest = 0 if failures else max(wait_ends - now, 0)
                 if wait:
                     request.wait.FromNanoseconds(int(rest * 1e9))

@@ -48,7 +48,7 @@ class Attempt:
     def take_over(self, ended: Ended) -> None:
         """Copies what the job has staged in the child."""
         job = self.job
-        job.follow_ups, job.events, job._keep_result = ended.follow_ups, ended.events, ended.keep_result
+        job.follow_ups, job.events, job._kept = ended.follow_ups, ended.events, ended.kept
         job._siblings, job._ending = ended.siblings, ended.ending
 
     def end(self, back: GiveBack | None) -> None:

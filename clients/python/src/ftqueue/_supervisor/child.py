@@ -165,7 +165,7 @@ class _Child:
     def _ready(self) -> Ready:
         app = self._app
         tasks = {
-            name: messages.TaskSummary(name, it.queue, it.topics, it.max_attempts, it.keep_result, it.time_limit)
+            name: messages.TaskSummary(name, it.queue, it.topics, it.max_attempts, it.time_limit)
             for name, it in app.tasks.items()
         }
         settings, takes_hangup = app.client._session.shared.settings, signal.getsignal(signal.SIGHUP) != signal.SIG_DFL
@@ -238,10 +238,10 @@ class _Child:
 
         def ended(back: GiveBack | None, memory: int) -> Ended:
             sends = ({}, {}, {}) if back else (job.follow_ups, job.events, job._siblings)
-            return Ended(lease, back, *sends, job._ending, job._keep_result, memory)
+            return Ended(lease, back, *sends, job._ending, job._kept, memory)
 
         def has_staged() -> bool:
-            return bool(job.follow_ups or job.events or job._siblings or job._ending)
+            return bool(job.follow_ups or job.events or job._siblings or job._ending or job._kept)
 
         def on_return() -> None:
             nonlocal has_told

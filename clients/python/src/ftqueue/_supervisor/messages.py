@@ -5,7 +5,7 @@ import signal
 from dataclasses import dataclass
 from typing import Any
 
-from .._flows.values import Ending
+from .._flows.values import Ending, Kept
 from .._plain import convert
 from .._plain.settings import Settings
 from .._tasks.declared import Declared
@@ -74,7 +74,6 @@ class TaskSummary:
     queue: str
     topics: list[str]
     max_attempts: int
-    keep_result: float
     time_limit: float | None
 
 
@@ -123,7 +122,7 @@ class Ended:
     events: dict[str, list[NewItem]]
     siblings: dict[str, list[NewItem]]
     ending: Ending | None
-    keep_result: float
+    kept: Kept | None
     memory: int
 
 

@@ -26,7 +26,6 @@ from .lifespan import Lifespan
 from .offshoots import current_lease
 from .renames import Renames
 from .result_task import ResultDecorator, ResultTask
-from .results import Bounds
 from .rules import LONGEST_NAME, rules_of
 from .signals import handle_signals
 from .stubs import queues_of_stubs, stubs_among
@@ -236,7 +235,7 @@ class App:
         served = self._queues()
         if prune and self._declared.app:
             run(remember_all(self.client._session, self._declared))
-        for each in self._declared.all(self.client._session) + Bounds(self.client._session).of(self.tasks.values()):
+        for each in self._declared.all(self.client._session):
             run(each.store())
         for rule in rules_of(self.client._session, self.tasks, served):
             run(rule.declare())

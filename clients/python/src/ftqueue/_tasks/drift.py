@@ -11,7 +11,7 @@ from .._plain.session import Session
 from .._plain.steps import Steps
 from ..errors import Denied, NotFound
 from ..values import NewItem, Queue, QueueSettings, Schedule
-from . import neighbours, results
+from . import neighbours
 from .cron import check_cron
 from .declared import Declared, names_of
 from .host import TaskFacts
@@ -58,10 +58,6 @@ def differences(
     for rule in rules_of(session, tasks, served):
         for name, changes in (yield from rule.changes()).items():
             found += [Difference(name, f"{rule.field} of the task {task!r} differs") for task in sorted(changes)]
-    for name in dict.fromkeys(task.queue for task in tasks.values() if task.keep_result):
-        longest = max(task.keep_result for task in tasks.values() if task.queue == name)
-        if (kept := (yield from results.max_age_of(session, name))) < longest:
-            found.append(Difference(results.queue_of(name), _versus("max_age", kept, longest)))
     return found
 
 

@@ -19,7 +19,6 @@ class TaskFacts(Protocol):
     queue: str
     topics: list[str]
     max_attempts: int
-    keep_result: float
 
 
 class Host(Protocol):

@@ -9,7 +9,7 @@ from datetime import timedelta
 from typing import Any, ParamSpec, Protocol, Unpack, cast
 
 from .._flows.methods import FlowMethods
-from .._flows.values import LABEL, Ending, sibling_label
+from .._flows.values import LABEL, Ending, Kept, sibling_label
 from .._plain import convert
 from ..values import Item, ItemOptions, NewItem, Progress, Seconds
 from . import events, limits
@@ -116,6 +116,7 @@ class Job(FlowMethods):
     # Most jobs are in no flow, and never set these.
     _ending: Ending | None = None
     _progress: Progress | None = None
+    _kept: Kept | None = None
     _has_stepped = False
     # Its host sets these: to learn of a finished step, and to tell that the worker is stopping.
     _on_step: Callable[[], None] | None = None
@@ -144,8 +145,6 @@ class Job(FlowMethods):
         self._siblings: dict[str, list[NewItem]] = {}
         # Whether the calling thread has an open transaction. `ftqueue.django` sets it.
         self._in_transaction: Callable[[], bool] = bool
-        # For how many seconds its result is kept, once that is among the follow-ups.
-        self._keep_result = 0.0
         # What adds the hooks' headers to its events. The worker sets it.
         self._hooked: Callable[[str, NewItem], NewItem] = lambda _, item: item
 

@@ -7,13 +7,13 @@ from collections.abc import Callable, Coroutine
 from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, cast, overload
 
 from .._flows import unchecked
-from .._plain import convert, flows
+from .._flows.values import Kept
+from .._plain import convert, flows, pb
 from .._plain.steps import Steps, run, run_async
-from ..values import Item, Seconds
+from ..values import Seconds
 from . import results
-from .arguments import HEADER, RETURNED, TYPED
+from .arguments import RETURNED, TYPED
 from .job import Job, Refused
-from .limits import shortened
 from .offshoots import current_lease
 from .options import check_types
 from .stubs import has_code
@@ -61,39 +61,31 @@ class ResultTask(TypedTask[P, R], Generic[P, R]):
         if seconds and current_lease() is not None:
             message = "a job waits for a result of %s, and workers deadlock if all slots do: use job.spawn and job.join"
             self._warn(message, self.name)
-        session, stored = self._app.client._session, key and shortened(key)
-        found = yield from results.wait(session, self.queue, id, stored, self._scope_to_read, seconds)
-        if (
-            not found
-            or found.body_lost
-            or not self._is_own(found)
-            or results.is_over(found, self.queue, self.keep_result)
-        ):
+        found = yield from results.wait(self._app.client._session, self._wanted(id, key), seconds)
+        if found.state == pb.GetJobResponse.STATE_DEAD:
+            raise results.JobFailed(convert.item(found.item))
+        if found.state == pb.GetJobResponse.STATE_GONE or found.result.lost:
             which = f"item {id}" if id else f"the key {key!r}"
             message = f"{self.name} has neither a job nor a result for {which} in queue {self.queue!r}"
-            if id and not key and not found:
+            if id and not key and not found.id:
                 events = f"ftqueue events {shlex.quote(self.queue)} --id {id}"
                 message += f". A retried dead letter has a new id: ask by key, or follow it with `{events}`"
             raise results.NoResult(message)
-        if found.queue == self.queue:
-            raise results.JobFailed(found)
         try:
-            fields = json.loads(found.body)
+            fields = json.loads(found.result.json)
             plain = fields[RETURNED]
         except (ValueError, TypeError, KeyError, RecursionError):
             raise ValueError(f"the result of {self.name} is not a JSON object with {RETURNED!r}") from None
         if "tags" in fields:
             return cast(R, plain)
+        headers = {TYPED: found.result.typed} if found.result.typed else {}
         try:
-            return cast(R, self._return_codec.decode_known({RETURNED: plain}, found.headers)[RETURNED])
+            return cast(R, self._return_codec.decode_known({RETURNED: plain}, headers)[RETURNED])
         except ValueError:
             # Nothing else tells a result that was stored unchecked: see `_flows.unchecked`.
-            if TYPED in found.headers or not has_code(self):
+            if headers or not has_code(self):
                 raise
         return cast(R, plain)
-
-    def _is_own(self, item: Item | None) -> bool:
-        return bool(item and (item.topic or item.headers.get(HEADER, self.name) == self.name))
 
     def _returned(self, job: Job, value: object) -> None:
         super()._returned(job, value)
@@ -101,11 +93,9 @@ class ResultTask(TypedTask[P, R], Generic[P, R]):
             body, typed = unchecked.write_value(self._return_codec, value)
             if len(body) > convert.MAX_BYTES:
                 raise ValueError(f"it has {len(body):,} bytes, but can have up to 1 MiB: {convert.SEND_A_NAME}")
-            for item in results.new_items(job.item, body, {**typed, HEADER: self.name}, self.keep_result):
-                job._note(job.follow_ups, results.queue_of(job.item.queue), item)
+            job._kept = Kept(body.decode(), typed.get(TYPED, ""), self.keep_result, job._progress)
         except (TypeError, ValueError, RecursionError) as error:
             raise Refused(f"cannot keep the result of {self.name}: {error}") from None
-        job._keep_result = self.keep_result
 
 
 class ResultDecorator(Protocol):

@@ -17,12 +17,11 @@ from .._plain.failure import locks_out
 from .._plain.steps import run_async
 from ..client import AsyncClient
 from ..errors import Denied, Error, Full, InvalidRequest, LeaseLost, Unavailable, Unsupported
-from . import outcome
+from . import outcome, results
 from .declared import Declared
 from .job import Job
 from .outcome import GiveBack
 from .piggyback import Piggyback
-from .results import Bounds
 from .together import Together
 from .tracebacks import Tracebacks
 
@@ -44,7 +43,6 @@ class Settler:
         self._retry_at_once = retry_at_once
         self._hurried: Counter[tuple[str, int]] = Counter()
         self._client = client
-        self.bounds = Bounds(client._session)
         self.tracebacks = Tracebacks(client._session)
         self._draining = draining
         self._warned = -math.inf
@@ -95,7 +93,7 @@ class Settler:
 
     async def succeeded(self, job: Job) -> Error | None:
         """Returns the cluster's refusal, if any."""
-        has_follow_ups = job.follow_ups or job.events or job._siblings
+        has_follow_ups = job.follow_ups or job.events or job._siblings or job._kept
         try:
             if job._ending:
                 await self._end_in_flow(job, job._ending, can_share=not has_follow_ups)
@@ -110,7 +108,7 @@ class Settler:
         except LeaseLost:
             pass
         except Error as error:
-            why = f"its {'result or ' if job._keep_result or job._ending else ''}follow-ups were refused: {error}"
+            why = f"its {'result or ' if job._kept or job._ending else ''}follow-ups were refused: {error}"
             if isinstance(error, Denied):
                 why += ". Give the worker that permission, and then retry the job"
             if job.waiting:
@@ -189,29 +187,18 @@ class Settler:
 
     async def _commit_results(self, parts: list[tuple[int, bytes]]) -> bool:
         """After a refusal, each job must find out by itself whether it was the cause."""
-        results = dict(parts)
+        by_lease = dict(parts)
         try:
-            await self.persist(lambda: self._client.commit(results.keys(), results=results), for_space=0)
+            await self.persist(lambda: self._client.commit(by_lease.keys(), results=by_lease), for_space=0)
         except Error:
             return False
         return True
 
     async def _commit(self, job: Job, result: bytes | None = None) -> None:
-        results = {job.item.lease: result} if result else {}
-
         async def commit() -> None:
             is_stopping = self._draining.is_set()
             try:
-                if job._keep_result:
-                    await run_async(self.bounds.check(job.item.queue, job._keep_result))
-                await self._client.commit(
-                    [job.item],
-                    job.follow_ups,
-                    publishes=job.events,
-                    siblings=job._siblings,
-                    results=results,
-                    exceed_limits=is_stopping,
-                )
+                await run_async(results.commit(self._client._session, job, result, exceed_limits=is_stopping))
             except Full as error:
                 if self._draining.is_set() and not is_stopping:
                     return await commit()

@@ -25,25 +25,24 @@ from typing import (
 from .._flows import batch
 from .._flows.inputs import Child
 from .._flows.protocols import NewChild
-from .._flows.status import JobStatus, status
+from .._flows.status import JobStatus, status_of
 from .._flows.values import BATCH, Joined
 from .._json.hints import signature_of
 from .._json.notes import to_text
 from .._json.write import write
-from .._plain import convert, find, flows, letters, queues
+from .._plain import convert, find, flows, letters, pb, queues
 from .._plain.items import push
 from .._plain.steps import Steps, run, run_async
 from ..client import AsyncClient, Client
 from ..errors import Error, Full, NotFound
 from ..values import Failure, Filter, Item, ItemOptions, NewItem, Seconds
-from . import limits, parts, templates, transaction
+from . import limits, parts, results, templates, transaction
 from .arguments import HEADER, Codec, ReturnCodec, note_defaults, passed_on
 from .declared import Declared
 from .hooks import Hook, Send, around_send, has_hooks, store_once
 from .job import Job
 from .lifespan import Lifespan
 from .options import Mistake, WrongType, check_due, check_for_events, check_names, check_plain, check_types
-from .results import Scope
 from .signature import Binder, check_ran, signature_without_job
 from .subscriber import Subscriber, in_first
 
@@ -349,13 +348,12 @@ class Task(Generic[P]):
         """None if one scope covers all its jobs."""
         if not self.topics:
             return None
-        return Subscriber(
-            self._app.client._session, self.queue, self.name, self._scope, self.topics, bool(self.keep_result)
-        )
+        return Subscriber(self._app.client._session, self.queue, self.name, self._scope, self.topics)
 
-    @property
-    def _scope_to_read(self) -> Scope:
-        return subscriber.to_read if (subscriber := self._subscriber) else self._scope
+    def _wanted(self, id: int | None, key: str | None) -> pb.GetJobRequest:
+        return pb.GetJobRequest(
+            queue=self.queue, id=id, key=self._stored(key), key_scope=self._scope, task=self.name, topics=self.topics
+        )
 
     def _warn(self, message: str, *values: object) -> None:
         if message not in self._warnings:
@@ -366,9 +364,8 @@ class Task(Generic[P]):
         return key and limits.shortened(key)
 
     def _status(self, id: int | None, key: str | None) -> Steps[JobStatus]:
-        return status(
-            self._app.client._session, self.queue, id, self._stored(key), self._scope_to_read, self.keep_result
-        )
+        flows.which(id or None, key)
+        return status_of((yield from results.look(self._app.client._session, self._wanted(id, key))))
 
     def _scopes(
         self, id: int | None, key: str | None, look: Callable[[Subscriber, str], Steps[list[str]]]

@@ -242,8 +242,6 @@ class Worker:
         # What can refuse the worker comes first: a release that cannot start must not undo the one that runs.
         if self._declared and (self._release or self._declared.queue_names()) and not self._settler.has_started:
             await self._settler.persist(lambda: run_async(start.check_permission(session, self._queues)))
-        own = [task for task in self._tasks.values() if task.queue in self._queues]
-        await self._settler.persist(lambda: run_async(missing.store(*self._settler.bounds.of(own))))
         if release := self._release:
             await self._settler.persist(lambda: run_async(release.begin()))
         elif declared := self._declared:
@@ -258,6 +256,7 @@ class Worker:
         if self._declared and not (release and release.has_failed):
             await run_async(Renames(session, code, self._tasks, self._queues).note())
             await run_async(neighbours.tell(session, code, self._queues))
+        own = [task for task in self._tasks.values() if task.queue in self._queues]
         await self._settler.persist(lambda: run_async(start.check_attempts(session, own)))
         log.info("worker %s runs up to %d jobs of %s", self._name, self._host.capacity(), ", ".join(self._queues))
 

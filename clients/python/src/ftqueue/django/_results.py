@@ -19,6 +19,7 @@ from django.utils import timezone
 from django.utils.json import normalize_json
 
 from .. import Item, Reject
+from .._plain import convert, pb
 from .._plain.steps import run
 from .._tasks import results
 from .._tasks.arguments import HEADER, RETURNED
@@ -89,10 +90,10 @@ def load(id: str, backend: str) -> TaskResult:
     parts = _ID.fullmatch(id)
     if parts and id.isprintable() and len(parts[1].encode()) <= 100:
         queue, key = parts.groups()
-        item = run(results.find(get_app().client._session, queue, None, key))
-        if item and not results.is_over(item, queue):
+        found = run(results.look(get_app().client._session, pb.GetJobRequest(queue=queue, key=key)))
+        if found.state != pb.GetJobResponse.STATE_GONE:
             try:
-                return _read(item, id, backend, is_done=item.queue != queue)
+                return _read(found, id, backend)
             except (LookupError, TypeError, ValueError, AttributeError, RecursionError) as error:
                 raise TaskResultDoesNotExist(id) from error
     raise TaskResultDoesNotExist(id)
@@ -104,10 +105,12 @@ def imported_tasks() -> list[Task]:
     return [value for names in modules for value in list(names.values()) if issubclass(type(value), Task)]
 
 
-def _read(item: Item, id: str, backend: str, *, is_done: bool) -> TaskResult:
-    fields = json.loads(item.body)[RETURNED] if is_done else json.loads(item.body)
-    result = blank(_task_named(item.headers[HEADER]), id, fields["args"], fields["kwargs"], backend)
-    if is_done:
+def _read(found: pb.GetJobResponse, id: str, backend: str) -> TaskResult:
+    item = convert.item(found.item) if found.HasField("item") else None
+    fields = json.loads(item.body) if item else json.loads(found.result.json)[RETURNED]
+    task = _task_named(item.headers[HEADER] if item else found.result.task)
+    result = blank(task, id, fields["args"], fields["kwargs"], backend)
+    if not item:
         times = {name: datetime.fromisoformat(fields[name]) for name in _TIMES if name in fields}
         update(result, status=TaskResultStatus.SUCCESSFUL, worker_ids=fields["worker_ids"], **times)
         update(result, _return_value=fields["return_value"], task=_using.apply(result.task, fields.get("using", "{}")))
