@@ -93,7 +93,7 @@ for (const pattern of ["new", "*"]) {
     const { client } = app;
     const denial = new CallError("denied", "PERMISSION_DENIED", "RIGHT_MISSING", "unknown");
     app.client = {
-      call: (...all) => (/^(GetItem|FindItems)$/.test(all[0]) ? Promise.reject(denial) : client.call(...all)),
+      call: (...all) => (/^(GetJob|GetItem|FindItems)$/.test(all[0]) ? Promise.reject(denial) : client.call(...all)),
       close: () => client.close(),
     };
     await index.signal(SEVEN, "go", 1);
@@ -311,7 +311,7 @@ onBoth("drift names each difference, and changes nothing", async (app) => {
   task.schedule("@every 1 Week 1.5d", {}, { name: "spelt" });
   task.schedule("@every 300d", {}, { name: "rare", timeZone: "Europe/Berlin" });
   const drift = async () => (await app.drift()).map(({ message }) => message.replace(`${queue}: `, ""));
-  assert.equal((await drift()).length, 8);
+  assert.equal((await drift()).length, 7);
   await assert.rejects(app.client.call("GetQueue", { queue }), { code: "NOT_FOUND" });
   await app.declare();
   assert.deepEqual(await drift(), []);

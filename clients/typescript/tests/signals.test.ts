@@ -172,7 +172,7 @@ onBoth("a failure handler gets each death, with the arguments if they fit", asyn
     [1n, "failed", "no", { at: new Date(0) }],
     [2n, "cancelled", "cancelled", undefined],
   ]);
-  assert.match((await task.status(3n)).error, /only the cluster/);
+  assert.match((await app.client.call("GetJob", { queue: task.queue, id: 3n })).error, /only the cluster/);
   assert.match(log.join(), /none of its follow-ups.*onFailure/);
 });
 

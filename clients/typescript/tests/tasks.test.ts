@@ -1,7 +1,7 @@
 // Each of these runs on a replica and on the fake.
 
 import assert from "node:assert/strict";
-import { App, CallError, isWait, type Job, JobFailed, NoResult, Reject, Retry, Snooze, type Task } from "ftqueue";
+import { App, isWait, type Job, JobFailed, NoResult, Reject, Retry, Snooze, type Task } from "ftqueue";
 import { bothWays, startCluster } from "./support.ts";
 
 const onBoth = bothWays((await startCluster(1)).options);
@@ -25,15 +25,17 @@ onBoth("priorities, keys, delays and groups choose what runs", async (app, run) 
   assert.equal((await task.status("1")).state, "gone");
 });
 
-onBoth("a task that only sends finds the result that its worker has kept, if it may", async (app, run) => {
-  const task = app.task("render", () => "ok.pdf", { keepResult: "1h" });
+onBoth("a task that only sends finds the result that its worker has kept, and another task does not", async (app, run) => {
+  const render = (_: object, job: Job) => {
+    for (const done of [1, 2, 3]) job.progress(done, 3);
+  };
+  const task = app.task("render", render, { keepResult: "1h" });
   const [id, { queue }] = [await task.send({}), task];
   await run();
   const sender = Object.assign(new App({ queue }), { client: app.client }).task("render");
-  assert.equal((await sender.status(id)).state, "done");
-  const [call, denied] = [app.client.call.bind(app.client), new CallError("no", "PERMISSION_DENIED", "RIGHT_MISSING")];
-  app.client.call = (method, request) => (Object(request).queue === queue ? call(method, request) : Promise.reject(denied));
-  assert.equal((await sender.status(id)).state, "gone");
+  const { state, done, total } = await sender.status(id);
+  assert.deepEqual([state, done, total], ["done", 3, 3]);
+  assert.equal((await app.task("other").status(id)).state, "gone");
 });
 
 onBoth("a result is found by id and by key, and so is a failure", async (app, run) => {

@@ -187,12 +187,11 @@ test("a nested flow is cancelled and retried, and no other is", async () => {
 
 test("declarations reach the cluster", async () => {
   const { app, queue } = newApp(cluster.options);
-  app.task("report", { keepResult: "2h", ttl: "1.5s" }).schedule("@daily", { days: 1 }, { timeZone: "Asia/Tokyo" });
+  app.task("report", { ttl: "1.5s" }).schedule("@daily", { days: 1 }, { timeZone: "Asia/Tokyo" });
   await app.declare();
   const [stored] = (await app.client.call("ListSchedules", { queue, asText: true })).schedules;
   assert.deepEqual(
     [stored?.name, stored?.timeZone, stored?.item?.text, stored?.item?.ttl],
     ["report", "Asia/Tokyo", '{"days":1}', 1500],
   );
-  assert.equal((await app.client.call("GetQueue", { queue: `ftqueue.results.${queue}` })).queue.policy?.maxAge, 7_200_000);
 });

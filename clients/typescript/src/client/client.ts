@@ -115,7 +115,7 @@ export class Client implements Caller {
     const override = call.overrides.find(([field, value]) => (value ? request[field] === value : isSet(request[field])));
     const isRepeatable = (override?.[2] ?? call.repeat) !== "REPEAT_UNSAFE";
     const message = encode(call.input, request) as Fields;
-    let wait = call === CALLS.Receive ? millis((request.wait as Duration) ?? 0) : 0;
+    let wait = call === CALLS.Receive || call === CALLS.GetJob ? millis((request.wait as Duration) ?? 0) : 0;
     let best: CallError | undefined;
     let maybeExecuted = false;
     // The latest error of each endpoint, from the first denial on. One replica can have a wrong callers file.

@@ -4,8 +4,9 @@ import type { Caller } from "../client/client.js";
 import { CallError, ignore, is } from "../client/errors.js";
 import type { ChangeFlowRequest, Item } from "../generated/api.js";
 import { chunks, sharesKey } from "./items.js";
+import { currentLetter, lettersByQueue } from "./letters.js";
 import { pages } from "./pages.js";
-import { currentLetter, lettersByQueue, type Target } from "./results.js";
+import type { Target } from "./results.js";
 
 /** Returns how many jobs have changed, with the descendants. */
 export async function changeFlow(client: Caller, target: Target, action: ChangeFlowRequest["action"]): Promise<number> {

@@ -2,11 +2,9 @@
 
 import { ignore } from "../client/errors.js";
 import type { NewItemInput, Queue, ScheduleInput, SetQueueRequest, SubscriptionInput } from "../generated/api.js";
-import { millis } from "../time.js";
 import { oneLine, sharesKey, shortened } from "./items.js";
 import { pages } from "./pages.js";
 import type { Registry } from "./registry.js";
-import { keepResults } from "./results.js";
 import { declaredValues, isOverridden, type QueueSettings, requestOf, shown, storedValues } from "./settings.js";
 import type { AnyTask } from "./task.js";
 
@@ -14,8 +12,7 @@ export const DEFAULT_ATTEMPTS = 20;
 
 export interface Declaration {
   readonly queue: string;
-  /** A results queue is only ever raised, so it belongs to no release. */
-  readonly kind: "settings" | "subscription" | "schedule" | "results";
+  readonly kind: "settings" | "subscription" | "schedule";
   /** That of a schedule, or the pattern of a subscription. */
   readonly name?: string;
   /** Its name, with its queue. */
@@ -43,8 +40,6 @@ export function declarationsOf(app: Registry): Declaration[] {
   }
   for (const subscription of subscriptionsOf(app))
     add(subscription.queue, "subscription", `${subscription.pattern}`, () => app.client.call("Subscribe", { subscription }));
-  for (const { queue, options } of app.tasks().filter(({ options }) => options.keepResult))
-    add(queue, "results", "queue", () => keepResults(app.client, queue, millis(options.keepResult ?? 0)));
   for (const schedule of app.schedules) add(schedule.queue, "schedule", `${schedule.name}`, () => storeSchedule(app, schedule));
   return all;
 }

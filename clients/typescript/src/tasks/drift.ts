@@ -4,13 +4,11 @@ import { isDeepStrictEqual } from "node:util";
 import { decode, encode } from "../client/codec.js";
 import { ignore } from "../client/errors.js";
 import type { NewItem, Queue, Schedule, ScheduleInput, Subscription } from "../generated/api.js";
-import { millis } from "../time.js";
 import { timetableOf } from "./cron.js";
 import { declarationsOf, subscriptionsOf, taskChanges } from "./declared.js";
 import { oneLine } from "./items.js";
 import { pages } from "./pages.js";
 import type { Registry } from "./registry.js";
-import { resultsOf } from "./results.js";
 import { declaredValues, isOverridden, shown, storedValues } from "./settings.js";
 
 /** One difference between the code and the cluster. */
@@ -32,9 +30,6 @@ export async function driftOf(app: Registry): Promise<Drift[]> {
       found.push({ queue: name, kind, message: oneLine(`${name}: ${what} ${how}`) });
     const queue = await get(name);
     compareSettings(app, name, queue, note);
-    const keep = Math.max(0, ...app.tasks().map((task) => (task.queue === name ? millis(task.options.keepResult ?? 0) : 0)));
-    const results = keep ? await get(resultsOf(name)) : undefined;
-    if ((results?.policy?.maxAge ?? 0) < keep) note(results ? "differs" : "missing", "the results queue");
 
     const [schedules, subscriptions] = queue ? await listed(app, name) : [[], []];
     const own = <T extends { queue?: string }>(all: T[]) => all.filter((it) => it.queue === name);

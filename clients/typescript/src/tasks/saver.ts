@@ -18,6 +18,8 @@ export class Saver {
   /** From the latest page of results. A join judges by these, because newer counts would show results as missing. */
   listed = counts();
   firstFailure?: Failure;
+  /** The latest progress of this run. */
+  reported?: ProgressInput;
   #version: bigint;
   #pending?: SaveRequest;
   #last: Promise<unknown> = Promise.resolve();
@@ -67,7 +69,7 @@ export class Saver {
   }
 
   report(progress: ProgressInput): void {
-    this.#progress = progress;
+    this.#progress = this.reported = progress;
     if (!this.#isReporting) void this.#report();
   }
 

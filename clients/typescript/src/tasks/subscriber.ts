@@ -4,9 +4,8 @@
 import type { Caller } from "../client/client.js";
 import { ignore, is } from "../client/errors.js";
 import type { Item } from "../generated/api.js";
-import { sharesKey, shortened } from "./items.js";
+import { sharesKey } from "./items.js";
 import { pages } from "./pages.js";
-import { findLetter, linkedId, resultsOf } from "./results.js";
 
 export function matches(pattern: string, topic: string): boolean {
   return pattern.endsWith("*") ? topic.startsWith(pattern.slice(0, -1)) : topic === pattern;
@@ -27,30 +26,16 @@ export class Subscriber {
     this.#known = [...new Set([...patterns.filter((it) => !it.endsWith("*")), this.own])];
   }
 
-  /** The scope of its newest job with this key, also if only a dead letter or a result is left. */
-  async toRead(key: string, withResults: boolean): Promise<string> {
-    const { client, queue, signal } = this;
-    const job = await this.#newest(queue, key, (it) => this.sees(it));
-    if (job && job.state !== "STATE_DEAD") return job.keyScope || this.own;
-    const letter = await findLetter(client, { sourceQueue: queue, key }, (it) => this.sees(it), signal);
-    const isOwn = (link: Item) => this.#ownsLink(link);
-    const link = withResults ? await this.#newest(resultsOf(queue), shortened(`key/${key}`), isOwn) : undefined;
-    const found = [
-      { id: job?.id ?? 0n, item: job },
-      { id: letter?.source?.id ?? 0n, item: letter },
-      { id: linkedId(link), item: link },
-    ];
-    return found.reduce((newest, each) => (each.id > newest.id ? each : newest)).item?.keyScope || this.own;
-  }
-
+  /** The scope of its newest job with this key, also if only a dead letter is left. */
   async toRetry(key: string): Promise<(string | undefined)[]> {
-    const scope = await this.toRead(key, false).catch(ignore("PERMISSION_DENIED"));
-    return scope ? [scope] : this.#withoutReading();
+    const job = { queue: this.queue, key, keyScope: this.own, task: this.task, topics: [...this.patterns] };
+    const found = await this.client.call("GetJob", job, { signal: this.signal }).catch(ignore("PERMISSION_DENIED"));
+    return found ? [found.item?.keyScope || this.own] : this.#withoutReading();
   }
 
   /** The scopes of its jobs with this key. With `oneJob`, only that of the job that is not dead. */
   async toChange(key: string, oneJob = false): Promise<(string | undefined)[]> {
-    const jobs = (await this.#all(this.queue, key).catch(ignore("PERMISSION_DENIED")))?.filter((it) => this.sees(it));
+    const jobs = (await this.#all(key).catch(ignore("PERMISSION_DENIED")))?.filter((it) => this.sees(it));
     if (!jobs) return this.#withoutReading();
     const live = oneJob ? jobs.filter((it) => it.state !== "STATE_DEAD") : [];
     // The cluster then refuses the call as ambiguous.
@@ -60,7 +45,7 @@ export class Subscriber {
 
   /** An idempotency key counts only within a scope. So such a signal names none, unless it could only go astray. */
   async toRepeat(key: string): Promise<(string | undefined)[]> {
-    const jobs = await this.#all(this.queue, key).catch(ignore("PERMISSION_DENIED"));
+    const jobs = await this.#all(key).catch(ignore("PERMISSION_DENIED"));
     const live = jobs?.filter((it) => it.state !== "STATE_DEAD") ?? [];
     return [live.length && !live.some((it) => this.sees(it)) ? this.own : undefined];
   }
@@ -74,26 +59,9 @@ export class Subscriber {
     return sharesKey(this.own, keyScope) || Boolean(topic && this.patterns.some((it) => matches(it, topic)));
   }
 
-  /** A link has no topic, and another task's name can fit a pattern. The result names its task. */
-  async #ownsLink(link: Item): Promise<boolean> {
-    if (!link.keyScope || this.#known.includes(link.keyScope)) return true;
-    return (await this.#get(link.queue, `id/${linkedId(link)}`))?.headers.task === this.task;
-  }
-
-  async #newest(queue: string, key: string, isOwn: (item: Item) => boolean | Promise<boolean>): Promise<Item | undefined> {
-    // Keys have an index. So a search is needed only if another task has used the key since.
-    const newest = await this.#get(queue, key);
-    if (!newest || (await isOwn(newest))) return newest;
-    for (const item of await this.#all(queue, key)) if (await isOwn(item)) return item;
-    return undefined;
-  }
-
-  async #get(queue: string, key: string): Promise<Item | undefined> {
-    return (await this.client.call("GetItem", { queue, key }, { signal: this.signal }).catch(ignore("NOT_FOUND")))?.item;
-  }
-
   /** The newest is first. */
-  async #all(queue: string, key: string): Promise<Item[]> {
+  async #all(key: string): Promise<Item[]> {
+    const { queue } = this;
     const items: Item[] = [];
     const find = (pageToken: string) =>
       this.client.call("FindItems", { queue, filter: { key }, pageToken }, { signal: this.signal }).catch(ignore("NOT_FOUND"));

@@ -2,10 +2,10 @@
 
 import { randomUUID } from "node:crypto";
 import type { CallOptions } from "../client/client.js";
-import { CallError, ignore, is } from "../client/errors.js";
+import { CallError, is } from "../client/errors.js";
 import { chosenName, sha256 } from "../client/names.js";
 import { checkOptions } from "../client/settings.js";
-import type { Item, ScheduleInput } from "../generated/api.js";
+import type { GetJobRequest, Item, ScheduleInput } from "../generated/api.js";
 import { type Duration, millis, millisLeft } from "../time.js";
 import { asBatch } from "./batch.js";
 import { cancelLetters, cancelOnly, changeFlow, retry } from "./change.js";
@@ -28,7 +28,7 @@ import {
   TIME_ZONE,
   templateIn,
 } from "./items.js";
-import { type JobRef, type ResultOptions, Results, type Status, type Target, targetOf } from "./results.js";
+import { type JobRef, type ResultOptions, resultOf, type Status, statusOf, type Target, targetOf } from "./results.js";
 import type { Sender } from "./sender.js";
 import { prepared, refuseMistakes, store } from "./sending.js";
 import { asSignal, bodyOf, type Signal, type WaitOptions } from "./signal.js";
@@ -219,16 +219,13 @@ export class Task<A extends object, R = void> {
   /** Waits for a job's kept result. Throws `JobFailed`, `NoResult`, `CallError`, or an error with the name `TimeoutError`. */
   async result(job: JobRef, { queue = this.queue, timeout = "60s", signal }: ResultOptions = {}): Promise<R> {
     if (millis(timeout)) this.#app.noteWait(this.name);
-    const result = await this.#results(queue, signal, true).wait(job, millis(timeout));
+    const result = await resultOf(this.#app.client, this.#wanted(queue, job), millis(timeout), signal);
     return revived(result, this.options.revive, "result") as R;
   }
 
   /** A job's state and progress. Throws `CallError`. */
   async status(job: JobRef, { queue = this.queue, signal }: Omit<ResultOptions, "timeout"> = {}): Promise<Status> {
-    const look = (areKept: boolean) => this.#results(queue, signal, areKept).status(job);
-    if (this.options.keepResult || this.handler) return look(Boolean(this.options.keepResult));
-    // Only the worker's code says whether results are kept. Without them, a sender needs no permission for their queue.
-    return (await look(true).catch(ignore("PERMISSION_DENIED"))) ?? look(false);
+    return statusOf(await this.#app.client.call("GetJob", this.#wanted(queue, job), { signal }));
   }
 
   /**
@@ -337,11 +334,8 @@ export class Task<A extends object, R = void> {
       : [target];
   }
 
-  #results(queue: string, signal: AbortSignal | undefined, areKept: boolean): Results {
-    const keptFor = millis(this.options.keepResult ?? 0);
-    const subscriber = this.#subscriber(queue, signal);
-    const scopeFor = (key: string) => subscriber?.toRead(key, areKept) ?? this.#scope;
-    return new Results(this.#app.client, queue, { signal, areKept, keptFor, task: this.name, scopeFor });
+  #wanted(queue: string, job: JobRef): GetJobRequest {
+    return { ...targetOf(queue, job, this.#scope), task: this.name, topics: [...(this.options.topics ?? [])] };
   }
 
   async #push(options: SendOptions<A>, encode: (options: JobOptions<A>) => Outgoing[]): Promise<(bigint | null)[]> {

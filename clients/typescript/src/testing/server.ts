@@ -60,7 +60,9 @@ export class Server {
     if (!CALLS[method]) throw new TypeError(`there is no call '${method}'`);
     const { path, input, output } = CALLS[method];
     const waits = method === "Receive" && Boolean((request as ReceiveRequest).wait);
-    const reply = await new Promise<Reply>((resolve) => this.#order(path, encode(input, request), resolve, waits));
+    // Its wait would hold up the calls that end the job.
+    const fields = encode(input, method === "GetJob" ? { ...request, wait: undefined } : request);
+    const reply = await new Promise<Reply>((resolve) => this.#order(path, fields, resolve, waits));
     return decode(output, responseOf(reply)) as Calls[M][1];
   }
 

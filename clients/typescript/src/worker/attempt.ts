@@ -1,4 +1,4 @@
-import type { Item } from "../generated/api.js";
+import type { Item, NewResultInput } from "../generated/api.js";
 import { partsOf } from "../tasks/batch.js";
 import { OTHER_CODE } from "../tasks/checkpoint.js";
 import { Misfit, Reject, storable, Wait } from "../tasks/endings.js";
@@ -6,7 +6,7 @@ import { Flow } from "../tasks/flow.js";
 import { argumentsOf, BATCH, LABEL, MAX_BYTES, MAX_SAVED, type Outgoing, oneLine, Parcel, TOO_LARGE } from "../tasks/items.js";
 import { readObject, write } from "../tasks/json.js";
 import type { Registry } from "../tasks/registry.js";
-import { resultItems } from "../tasks/results.js";
+import { keptResult } from "../tasks/results.js";
 import { prepared } from "../tasks/sending.js";
 import { type AnyTask, Job } from "../tasks/task.js";
 import { revived, wrap } from "../tasks/values.js";
@@ -48,6 +48,8 @@ export class Attempt {
   readonly timeLimit: number;
   readonly followUps = new Parcel();
   result?: Uint8Array;
+  /** What the cluster keeps for other callers. */
+  kept?: NewResultInput;
   /** Ends with the function, which can ignore its signal. */
   running?: Promise<void>;
   stopped?: Stop;
@@ -109,7 +111,7 @@ export class Attempt {
 
   /** Whether its success stores nothing but the ack. */
   get isPlain(): boolean {
-    return !this.followUps.count && !this.hasFlow && !this.result;
+    return !this.followUps.count && !this.hasFlow && !this.result && !this.kept;
   }
 
   isOf({ id, queue }: Item): boolean {
@@ -273,14 +275,14 @@ export class Attempt {
   }
 
   #keep({ name, options }: AnyTask, value: unknown): void {
-    if (options.keepResult) for (const kept of resultItems(this.item, name, value, millis(options.keepResult))) this.#add(kept);
+    if (options.keepResult) this.kept = keptResult(name, value, millis(options.keepResult), this.#flow?.log.saver.reported);
     if (this.label === undefined) return;
     this.result = write({ child: this.label, ...wrap(value), siblings: this.#siblings || undefined });
     if (this.result.length > MAX_SAVED) throw new RangeError(`a child's result can have 64 KiB: ${TOO_LARGE}`);
   }
 
   #add(outgoing: Outgoing): void {
-    if (outgoing.item.body.length > MAX_BYTES) throw new Reject(`a follow-up or a result can have 1 MiB: ${TOO_LARGE}`);
+    if (outgoing.item.body.length > MAX_BYTES) throw new Reject(`a follow-up can have 1 MiB: ${TOO_LARGE}`);
     if (!this.followUps.add(outgoing))
       throw new Reject("a job can have 100 follow-ups with 1 MiB in all, to 8 queues and topics: for more, use job.spawn");
     if (outgoing.siblings) this.#siblings++;

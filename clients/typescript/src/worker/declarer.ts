@@ -5,12 +5,11 @@ import { DEFAULT_ATTEMPTS, declarationsOf, declareTasks, ownAttempts } from "../
 import { oneLine } from "../tasks/items.js";
 import type { Registry } from "../tasks/registry.js";
 import type { AnyTask } from "../tasks/task.js";
-import { millis, sleep } from "../time.js";
+import { sleep } from "../time.js";
 import { Missing } from "./missing.js";
 import { tellShared } from "./neighbours.js";
 import { Release } from "./release.js";
 import { noteRenames } from "./renames.js";
-import type { Settler } from "./settler.js";
 
 const ROUND = 10_000;
 const DECLARE_EVERY = 30_000;
@@ -27,7 +26,6 @@ export class Declarer {
     private readonly app: Registry,
     private readonly queues: readonly string[],
     private readonly declares: boolean,
-    private readonly settler: Settler,
   ) {
     this.#missing = new Missing(app);
     this.#tasks = declares ? app.handled().filter((task) => task.failureTask || ownAttempts(task)) : [];
@@ -41,16 +39,10 @@ export class Declarer {
 
   /** After an outage, call it again. */
   async begin(signal: AbortSignal): Promise<void> {
-    const all = this.declares ? declarationsOf(this.app) : [];
-    const ofRelease = all.filter(({ kind }) => kind !== "results");
+    const ofRelease = this.declares ? declarationsOf(this.app) : [];
     const own = this.app.handled().filter(({ queue }) => this.queues.includes(queue));
     // What can refuse the worker comes first: a release that cannot start must not undo the one that runs.
     if (this.#release || ofRelease.length) await this.#checkPermission(signal);
-    for (const declaration of all) if (declaration.kind === "results") await this.#missing.store(declaration);
-    for (const { queue, options } of own) {
-      const store = () => this.settler.keepResults(queue, millis(options.keepResult ?? 0));
-      if (options.keepResult) await this.#missing.store({ queue, kind: "results", what: `the results queue of ${queue}`, store });
-    }
     await (this.#release?.begin() ?? this.#missing.declare(ofRelease));
     await this.#declareTasks();
     if (this.declares && !this.#release?.hasFailed) {

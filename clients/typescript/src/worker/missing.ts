@@ -63,7 +63,7 @@ export class Missing {
   /** Another release has taken the queue over. */
   forget(queue: string): void {
     this.#declared.delete(queue);
-    for (const it of this.#refused.values()) if (it.queue === queue && it.kind !== "results") this.#drop(it.what);
+    for (const it of this.#refused.values()) if (it.queue === queue) this.#drop(it.what);
   }
 
   #drop(what: string): void {

@@ -59,7 +59,7 @@ export class Release {
   ) {
     this.#register = new Register(app);
     this.#orphans = new Orphans(app, this.#register);
-    this.#declarations = declarationsOf(app).filter(({ kind }) => kind !== "results");
+    this.#declarations = declarationsOf(app);
     this.#claims = [...new Set([...worksOn, ...this.#declarations.map(({ queue }) => queue)])].sort();
     this.#pending = new Set(this.#claims);
     const parts = [

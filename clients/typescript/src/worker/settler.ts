@@ -3,8 +3,7 @@ import type { CommitRequest, CommitResponse, ReceiveResponse, ReleaseRequest } f
 import { Reject, refused, Wait } from "../tasks/endings.js";
 import { MAX_BYTES, MAX_JOBS, oneLine } from "../tasks/items.js";
 import type { Registry } from "../tasks/registry.js";
-import { keepResults } from "../tasks/results.js";
-import { MINUTE, millis, sleep } from "../time.js";
+import { MINUTE, sleep } from "../time.js";
 import { type Attempt, Stop } from "./attempt.js";
 
 const PAUSE = 500;
@@ -23,7 +22,6 @@ export class Settler {
   /** Plain acks. They wait a moment for a `Receive` to carry them, which saves a call. */
   readonly acks: Done[] = [];
   readonly #results: Done[] = [];
-  readonly #kept = new Map<string, { maxAge: number; until: number }>();
   #timer?: NodeJS.Timeout;
   #warned = -Infinity;
 
@@ -54,7 +52,7 @@ export class Settler {
 
   /** Throws what ends the attempt instead, if the cluster refuses. */
   async succeed(attempt: Attempt): Promise<void> {
-    if (attempt.followUps.count || attempt.hasFlow || !(await this.#share(attempt))) await this.#commit(attempt);
+    if (attempt.followUps.count || attempt.kept || attempt.hasFlow || !(await this.#share(attempt))) await this.#commit(attempt);
   }
 
   async release(attempts: Attempt[], request: ReleaseRequest): Promise<void> {
@@ -77,14 +75,6 @@ export class Settler {
     } finally {
       for (const { attempt, resolve } of carried) resolve(response?.lost.includes(attempt.item.lease) === false);
     }
-  }
-
-  /** Checks about once a minute, because a queue of results can be deleted. */
-  async keepResults(queue: string, wanted: number): Promise<void> {
-    const { maxAge = 0, until = 0 } = this.#kept.get(queue) ?? {};
-    if (!wanted || (wanted <= maxAge && performance.now() < until)) return;
-    await keepResults(this.app.client, queue, Math.max(maxAge, wanted));
-    this.#kept.set(queue, { maxAge: Math.max(maxAge, wanted), until: performance.now() + MINUTE });
   }
 
   #share(attempt: Attempt): Promise<boolean> {
@@ -115,7 +105,7 @@ export class Settler {
   #send(attempts: Attempt[], exceedLimits?: true): Promise<CommitResponse> {
     const request: CommitRequest = {
       acks: attempts.map(({ item }) => item.lease),
-      results: attempts.flatMap(({ item, result }) => (result ? { lease: item.lease, body: result } : [])),
+      results: attempts.flatMap(({ item, result, kept }) => (result || kept ? { ...kept, lease: item.lease, body: result } : [])),
       pushes: attempts.flatMap(({ followUps }) => followUps.batches),
       exceedLimits,
     };
@@ -123,13 +113,11 @@ export class Settler {
   }
 
   async #commit(attempt: Attempt): Promise<void> {
-    const maxAge = millis(attempt.task?.options.keepResult ?? 0);
     try {
       for (let refusals = 0; ; await sleep(PAUSE)) {
         // A worker that is stopping cannot wait, and the job would run again.
         const exceedLimits = this.draining.aborted || undefined;
         try {
-          await this.persist(() => this.keepResults(attempt.item.queue, maxAge));
           return void (await this.#send([attempt], exceedLimits));
         } catch (error) {
           if (is(error, "LEASE_LOST"))

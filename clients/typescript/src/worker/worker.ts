@@ -155,7 +155,7 @@ export class Worker {
     this.#pace = new Pace(millis(options.maxBackoff ?? 0), app.logger);
     const bounded = endingWith(app, this.#ended.signal);
     this.#settler = new Settler(bounded, this.#draining.signal, this.#ended.signal, () => this.#wake());
-    this.#declarer = new Declarer(bounded, [...this.#queues], options.declare ?? true, this.#settler);
+    this.#declarer = new Declarer(bounded, [...this.#queues], options.declare ?? true);
     this.#tracebacks = new Tracebacks(app);
     if (!(app.client instanceof Client)) return;
     this.#keeper = new Keeper(app.client, {
