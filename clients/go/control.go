@@ -171,7 +171,7 @@ func (c *Client) RestartFlow(ctx context.Context, job JobRef) (FlowChange, error
 func (c *Client) retry(ctx context.Context, job JobRef, call func(scope string, sum *FlowChange) error) (sum FlowChange, err error) {
 	scopes := []string{job.scope()}
 	if s := c.subscriberOf(ctx, job); s != nil {
-		scopes, err = s.unlessDenied(s.toRead())
+		scopes, err = s.toRetry()
 	}
 	if err == nil {
 		err = inScopes(scopes, false, func(scope string) error { return call(scope, &sum) })

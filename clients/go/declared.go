@@ -7,7 +7,6 @@ import (
 	"maps"
 	"reflect"
 	"slices"
-	"time"
 
 	"ftqueue/api"
 )
@@ -38,7 +37,7 @@ func (w *Worker) Declare(ctx context.Context) error {
 		return err
 	}
 	notes := newRegister(w.client)
-	all := w.resultsQueues()
+	var all []declaration
 	for _, queue := range w.claims() {
 		all = append(all, w.declarationsOf(queue, func(ctx context.Context) error { return notes.rememberIfKept(ctx, queue, w.settings[queue]) })...)
 		if w.client.config.App != "" {
@@ -114,27 +113,6 @@ type declaration struct {
 	store       func(context.Context) error
 	// Without it, the queue's jobs could run too fast or too often.
 	isLimit bool
-}
-
-func (w *Worker) resultsQueues() (all []declaration) {
-	served := w.served()
-	for _, h := range w.handlers {
-		if queue := h.defaults.Queue; h.keepResult != 0 && slices.Contains(served, queue) {
-			all = append(all, declaration{queue: resultsOf(queue), what: "the results queue of " + queue, store: func(ctx context.Context) error {
-				return w.bounds.check(ctx, w.client, queue, w.longestKeep(queue))
-			}})
-		}
-	}
-	return all
-}
-
-func (w *Worker) longestKeep(queue string) (longest time.Duration) {
-	for _, h := range w.handlers {
-		if h.defaults.Queue == queue {
-			longest = max(longest, h.keepResult)
-		}
-	}
-	return longest
 }
 
 // declarationsOf returns a queue's settings, subscriptions and schedules, in that order. beforeSettings can be nil.

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"time"
 
 	"ftqueue/api"
 )
@@ -38,6 +39,8 @@ type Job struct {
 	siblings  int
 	// What the parent gets.
 	result []byte
+	// What the cluster keeps for other callers.
+	kept *api.NewResult
 }
 
 // Client returns the worker's client. What it sends is sent at every attempt: see [Job.Then].
@@ -103,7 +106,7 @@ func (j *Job) add(job NewJob, sibling bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if !j.followUps.add(job, sibling) && j.verdict == nil {
-		j.verdict = Reject(errors.New("its follow-ups and kept result exceed 100 jobs, 8 queues or 1 MiB: use Spawn for more"))
+		j.verdict = Reject(errors.New("its follow-ups exceed 100 jobs, 8 queues or 1 MiB: use Spawn for more"))
 	}
 	if sibling {
 		j.siblings++
@@ -152,7 +155,7 @@ func (j *Job) returned(result any) error {
 		if len(encoded)+len(`{"value":}`) > maxBytes {
 			return Reject(fmt.Errorf("its result has %d bytes, but can have only 1 MiB: "+storeElsewhere, len(encoded)))
 		}
-		j.keep(encoded)
+		j.kept = &api.NewResult{JSON: `{"value":` + string(encoded) + "}", Task: j.Task, Keep: new(max(j.handler.keepResult, time.Second)), Progress: j.saver.lastProgress()}
 	}
 	return j.decide(nil)
 }

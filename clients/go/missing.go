@@ -42,10 +42,7 @@ func (w *Worker) declare() (keep func(), canNote bool, err error) {
 	w.update(func() { clear(w.withheld) })
 	keep = m.keep
 	// What can refuse the worker comes first: a release that cannot start must not undo the one that runs.
-	if err = w.checkPermission(); err == nil {
-		err = w.persist(w.accepting, func() error { return m.store(w.accepting, w.resultsQueues()...) })
-	}
-	switch {
+	switch err = w.checkPermission(); {
 	case err != nil || w.config.NoDeclare:
 	case w.client.config.App != "":
 		r := newRelease(w, m)

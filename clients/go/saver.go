@@ -35,6 +35,8 @@ type saver struct {
 
 	mu       sync.Mutex
 	children api.Children
+	// The latest progress of this run.
+	reported *api.Progress
 	// The progress that is not saved yet, and what ends the goroutine that saves it.
 	progress *api.Progress
 	cancel   context.CancelFunc
@@ -49,6 +51,7 @@ func (j *Job) Progress(done, total int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.progress = &api.Progress{Done: uint64(max(done, 0)), Total: uint64(max(total, 0))}
+	s.reported = s.progress
 	if s.cancel == nil {
 		var ctx context.Context
 		ctx, s.cancel = context.WithCancel(context.Background())
@@ -65,6 +68,12 @@ func (j *Job) Progress(done, total int) {
 			}
 		}()
 	}
+}
+
+func (s *saver) lastProgress() *api.Progress {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.reported
 }
 
 // end stops the saving of progress.

@@ -147,7 +147,7 @@ func TestASubscriberChangesJobsWithoutThePermissionRead(t *testing.T) {
 			}
 			fake.intercept(func(request any) error {
 				switch request.(type) {
-				case *api.GetItemRequest, *api.FindItemsRequest:
+				case *api.GetJobRequest, *api.GetItemRequest, *api.FindItemsRequest:
 					return &ftqueue.Error{Code: "permission_denied"}
 				}
 				return nil

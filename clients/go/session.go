@@ -133,8 +133,8 @@ func (s *session) tryAll(ctx context.Context, call api.Call, response any) *Erro
 		if vagueness(err) <= vagueness(result) {
 			result = err
 		}
-		if receive, ok := call.Request.(*api.ReceiveRequest); ok {
-			receive.Wait = new(time.Duration)
+		if wait := waitField(call); wait != nil {
+			*wait = new(time.Duration)
 		}
 		if err.Reason == "NOT_CONNECTED" || err.stays || tries%count == 0 {
 			// With full jitter, so that callers that failed together do not return together.
@@ -192,10 +192,18 @@ func isOfReplica(err *Error) bool {
 }
 
 func waitOf(call api.Call) time.Duration {
-	if receive, ok := call.Request.(*api.ReceiveRequest); ok {
-		return min(max(value(receive.Wait), 0), time.Minute)
+	return min(max(value(value(waitField(call))), 0), time.Minute)
+}
+
+// waitField is nil for a call that cannot wait.
+func waitField(call api.Call) **time.Duration {
+	switch request := call.Request.(type) {
+	case *api.ReceiveRequest:
+		return &request.Wait
+	case *api.GetJobRequest:
+		return &request.Wait
 	}
-	return 0
+	return nil
 }
 
 // sleep reports whether the time has passed before the context ended.

@@ -68,7 +68,7 @@ func (w *Worker) release(request api.ReleaseRequest) {
 
 func (w *Worker) succeed(job *Job) error {
 	own := ack{job.Lease, job.result, make(chan error, 1)}
-	if job.followUps.count == 0 && job.saver.counts() == (api.Children{}) {
+	if job.followUps.count == 0 && job.kept == nil && job.saver.counts() == (api.Children{}) {
 		w.update(func() { w.acks.add(own) })
 		select {
 		case err := <-own.done:
@@ -82,10 +82,11 @@ func (w *Worker) succeed(job *Job) error {
 	}
 	request := commitOf([]ack{own})
 	request.Pushes = job.followUps.batches
+	if kept := job.kept; kept != nil {
+		kept.Lease, kept.Body = job.Lease, job.result
+		request.Results = []api.NewResult{*kept}
+	}
 	commit := func() error {
-		if err := w.bounds.check(w.reporting, w.client, job.Queue, job.handler.keepResult); err != nil {
-			return err
-		}
 		// After a call that was executed the lease is gone, so another one cannot push again.
 		_, err := w.client.API.Commit(w.reporting, request)
 		return err

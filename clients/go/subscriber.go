@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strconv"
 	"strings"
 
 	"ftqueue/api"
@@ -56,7 +55,7 @@ func (s *subscriber) unlessDenied(scopes ...string) ([]string, error) {
 
 // toChange returns the scopes of its jobs. With oneJob, it returns only that of the job that is not dead.
 func (s *subscriber) toChange(oneJob bool) ([]string, error) {
-	jobs := where(s.all(s.defaults.Queue, s.key), s.sees)
+	jobs := where(s.all(), s.sees)
 	if live := where(jobs, func(job api.Item) bool { return job.State != api.StateDead }); oneJob && len(live) > 0 {
 		if jobs = live; len(live) > 1 {
 			// The cluster then refuses the call as ambiguous.
@@ -78,7 +77,7 @@ func (s *subscriber) toChange(oneJob bool) ([]string, error) {
 // toRepeat is for a signal with an idempotency key, which counts only within a scope. So it names none, unless the signal
 // could only go astray.
 func (s *subscriber) toRepeat() ([]string, error) {
-	live := where(s.all(s.defaults.Queue, s.key), func(job api.Item) bool { return job.State != api.StateDead })
+	live := where(s.all(), func(job api.Item) bool { return job.State != api.StateDead })
 	switch {
 	case s.err != nil && !errors.Is(s.err, ErrDenied):
 		return nil, s.err
@@ -88,50 +87,16 @@ func (s *subscriber) toRepeat() ([]string, error) {
 	return []string{""}, nil
 }
 
-// toRead returns the scope of its newest job, also if only a dead letter or a result is left.
-func (s *subscriber) toRead() string {
-	newest := value(s.newest(s.defaults.Queue, s.key, s.sees))
-	if newest.ID != 0 && newest.State != api.StateDead {
-		return s.scopeOf(newest)
-	}
-	if letter := value(s.locateLetter(api.ItemFilter{Key: s.key}, s.sees)); value(letter.Source).ID > newest.ID {
-		newest = api.Item{ID: letter.Source.ID, KeyScope: letter.KeyScope}
-	}
-	if s.keepResult > 0 {
-		if link := value(s.newest(resultsOf(s.defaults.Queue), resultKey("key", s.key), s.ownsLink)); linkedID(link) > newest.ID {
-			newest = link
-		}
-	}
-	return s.scopeOf(newest)
-}
-
-// ownsLink can ask the result for its task, because a link has no topic, and another task's name can fit a pattern.
-func (s *subscriber) ownsLink(link api.Item) bool {
-	return link.KeyScope == "" || slices.Contains(s.known(), link.KeyScope) ||
-		value(s.kept("id", linkedID(link), "")).Headers[taskHeader] == s.defaults.Task
-}
-
-func linkedID(link api.Item) uint64 {
-	id, _ := strconv.ParseUint(string(link.Body), 10, 64)
-	return id
-}
-
-// newest searches only if another task has used the key since, because keys have an index.
-func (s *subscriber) newest(queue, key string, isOwn func(api.Item) bool) *api.Item {
-	if item := s.get(api.GetItemRequest{Queue: queue, Key: &key}); item == nil || isOwn(*item) {
-		return item
-	}
-	for _, item := range s.all(queue, key) {
-		if isOwn(item) {
-			return &item
-		}
-	}
-	return nil
+// toRetry returns the scope of its newest job, also if only a dead letter is left.
+func (s *subscriber) toRetry() ([]string, error) {
+	var found *api.GetJobResponse
+	found, s.err = s.client.API.GetJob(s.ctx, api.GetJobRequest{Queue: s.defaults.Queue, Key: s.key, KeyScope: s.own, Topics: s.topics})
+	return s.unlessDenied(s.scopeOf(value(value(found).Item)))
 }
 
 // all returns the newest first.
-func (s *subscriber) all(queue, key string) (items []api.Item) {
-	request := api.FindItemsRequest{Queue: queue, Filter: &api.ItemFilter{Key: key}}
+func (s *subscriber) all() (items []api.Item) {
+	request := api.FindItemsRequest{Queue: s.defaults.Queue, Filter: &api.ItemFilter{Key: s.key}}
 	for more := s.err == nil; more; more = request.PageToken != "" {
 		page, err := s.client.API.FindItems(s.ctx, request)
 		items, request.PageToken, s.err = append(items, value(page).Items...), value(page).NextPageToken, unless(err, ErrNotFound)

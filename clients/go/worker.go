@@ -63,7 +63,6 @@ type Worker struct {
 	waiters sync.Map
 	keeper  keeper
 	acks    acks
-	bounds  bounds
 	// The cancel function of working, while the worker runs.
 	abort  atomic.Pointer[context.CancelCauseFunc]
 	warned atomic.Int64
@@ -106,7 +105,7 @@ func NewWorker(client *Client, config WorkerConfig) *Worker {
 		settings: map[string]settings{}, schedules: map[string][]api.Schedule{}, withheld: map[string]bool{},
 		tracebacks: tracebacks{queues: map[string]*queueTracebacks{}, added: make(chan struct{}, 1)},
 		keeper:     keeper{leases: map[uint64]*lease{}, latest: map[api.JobID]*Job{}},
-		acks:       acks{added: make(chan struct{}, 1)}, bounds: bounds{checked: map[string]bound{}},
+		acks:       acks{added: make(chan struct{}, 1)},
 	}
 }
 

@@ -3,6 +3,7 @@ package ftqueue_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"runtime"
 	"strconv"
@@ -148,7 +149,8 @@ func TestResultsByIDAndKeyAlsoOfDeadLetters(t *testing.T) {
 	s.equal(must(task.ResultByKey(s.ctx, s.client, "k")), 9)
 	s.equal(must(task.Status(s.ctx, s.client, id)).State, "done")
 	s.is(failure(task.Result(s.ctx, s.client, id+1)), ftqueue.ErrNoResult)
-	s.equal(*must(s.client.API.GetQueue(s.ctx, api.GetQueueRequest{Queue: "ftqueue.results." + s.queue})).Queue.Policy.MaxAge, time.Hour)
+	kept := must(s.client.API.GetItem(s.ctx, api.GetItemRequest{Queue: "ftqueue.results." + s.queue, Key: new(fmt.Sprint("id/", id))})).Item
+	s.equal(kept.RemoveTime.Sub(kept.PushTime), time.Hour)
 }
 
 func TestRetryFlowMovesADeadLetterBack(t *testing.T) {

@@ -63,7 +63,7 @@ func (f *Fake) check(err error) {
 	}
 }
 
-// Call implements [api.Caller]. A Receive waits for 5 ms at most.
+// Call implements [api.Caller]. A Receive waits for 5 ms at most, and a GetJob not at all.
 func (f *Fake) Call(ctx context.Context, call api.Call, response any) error {
 	// A call that has begun goes on, because the leases of a lost response would never end.
 	if err := ctx.Err(); err != nil {
@@ -74,6 +74,9 @@ func (f *Fake) Call(ctx context.Context, call api.Call, response any) error {
 		// A wait in the server would hold up the other calls, and without any an idle worker would spin.
 		time.Sleep(5 * time.Millisecond)
 		receive.Wait, isPoll = new(time.Duration), len(receive.Acks) == 0
+	}
+	if look, ok := call.Request.(*api.GetJobRequest); ok {
+		look.Wait = nil
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
