@@ -70,7 +70,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        steps: [system faults, fuzz seeds hunt, python, typescript go, workers proxies, outside clients, django relay console, sqs]
+        steps: [system faults, fuzz seeds hunt, python, typescript go, workers proxies, outside ruby clients, django relay console, sqs]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
