@@ -224,10 +224,10 @@ def test_results_of_another_queue_stay_as_long_as_their_task_asks(cluster, clien
 
 def test_a_subscriber_finds_the_result_of_an_event_with_any_scope(cluster, client):
     app = ftqueue.App(name="shop")
-    ship = app.task(lambda job, box: box, name="ship", topic="paid", keep_result=600)
+    ship = app.task(lambda job, box: box, name="ship", topics=["paid"], keep_result=600)
     app.declare()
     for box, scope in enumerate(["paid", "orders"]):
-        client.publish("paid", [NewItem(json.dumps({"box": box}), key="7", key_scope=scope)])
+        client.publish("paid", json.dumps({"box": box}), key="7", key_scope=scope)
         cluster.run(app)
         assert ship.result(key="7") == box
 
@@ -269,6 +269,8 @@ def test_a_worker_in_another_language_can_write_a_result(client):
         [job] = client.receive("default")
         client.commit([job], {RESULTS: [NewItem(body, key=f"id/{job.id}")]})
     assert echo.result(1) == 3
+    found = client.get_job("default", id=1, wait=5)
+    assert (found.id, found.status.state, found.item, found.result) == (1, "done", None, '{"value": 3}')
     with pytest.raises(ValueError, match="not a JSON object"):
         echo.result(2)
 

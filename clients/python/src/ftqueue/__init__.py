@@ -7,9 +7,9 @@ import sys
 
 from . import _generated, _logger  # noqa: F401 - its logger must exist as early as `ftqueue`
 from ._flows.protocols import NewChild, Spawned
-from ._flows.status import JobStatus
 from ._flows.values import Joined, SpawnOptions, Waiting
 from ._plain.settings import ClientOptions
+from ._plain.status import FoundJob, JobStatus
 from ._tasks.app import App
 from ._tasks.hooks import Hook, Send, add_hook, remove_hook
 from ._tasks.job import FlowError, Job, JobStopped, Reject, Retry, Snooze, WaitTimeout
@@ -76,6 +76,7 @@ __all__ = [
     "Failure",
     "Filter",
     "FlowError",
+    "FoundJob",
     "Full",
     "Hook",
     "InvalidRequest",

@@ -9,6 +9,7 @@ from typing import Any, Concatenate, ParamSpec, Self, TypeVar, Unpack
 from ._plain import convert, find, flows, integers, items, merge, queues, topics
 from ._plain.session import Session, Shared
 from ._plain.settings import ClientOptions, Endpoints, Settings
+from ._plain.status import get_job
 from ._plain.steps import Steps, run, run_async
 from .values import Seconds
 
@@ -114,6 +115,7 @@ class Client(BaseClient):
     list_queues = _blocking(queues.list_queues)
     list_items = _blocking(queues.list_items)
     get_item = _blocking(queues.get_item)
+    get_job = _blocking(get_job)
     remove_items = _blocking(queues.remove_items)
     retry_items = _blocking(queues.retry_items)
     move_items = _blocking(queues.move_items)
@@ -176,6 +178,7 @@ class AsyncClient(BaseClient):
     list_queues = _awaited(queues.list_queues)
     list_items = _awaited(queues.list_items)
     get_item = _awaited(queues.get_item)
+    get_job = _awaited(get_job)
     remove_items = _awaited(queues.remove_items)
     retry_items = _awaited(queues.retry_items)
     move_items = _awaited(queues.move_items)

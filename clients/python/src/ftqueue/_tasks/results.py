@@ -4,6 +4,7 @@ import time
 
 from .._plain import convert, items, pb
 from .._plain.session import Session
+from .._plain.status import look_up
 from .._plain.steps import Steps, Wait
 from ..errors import Unavailable
 from ..values import Item
@@ -50,19 +51,6 @@ def commit(session: Session, job: Job, for_parent: bytes | None, *, exceed_limit
     yield from session.call_once("Commit", request)
 
 
-def look(session: Session, request: pb.GetJobRequest, wait: float = 0) -> Steps[pb.GetJobResponse]:
-    """A call that waits holds a connection. So only a few do, and the others look once."""
-    places = session.shared.connections().job_waits
-    has_place = wait > 0 and places.acquire(blocking=False)
-    request.ClearField("wait")
-    try:
-        response: pb.GetJobResponse = yield from session.call("GetJob", request, wait=wait if has_place else 0)
-        return response
-    finally:
-        if has_place:
-            places.release()
-
-
 def wait(session: Session, request: pb.GetJobRequest, timeout: float) -> Steps[pb.GetJobResponse]:
     """Until the job is dead, done or gone.
 
@@ -72,19 +60,18 @@ def wait(session: Session, request: pb.GetJobRequest, timeout: float) -> Steps[p
     while True:
         asked = time.monotonic()
         try:
-            found = yield from look(session, request, min(began + timeout - asked, _LONGEST_WAIT))
+            found = yield from look_up(session, request, min(began + timeout - asked, _LONGEST_WAIT))
         except Unavailable:
             if time.monotonic() >= began + timeout:
                 raise
         else:
             if found.state in ENDS:
                 return found
-            # A wait that the client has cut short has an empty response.
-            if found.state and time.monotonic() >= began + timeout:
+            if time.monotonic() >= began + timeout:
                 state = convert.item(found.item).state
                 raise TimeoutError(f"item {found.id} of queue {request.queue!r} is still {state} after {timeout:g} s")
             # Otherwise it would never end for a key that is sent again and again.
-            request.id = found.id or request.id
+            request.id = found.id
         now = time.monotonic()
         pause = min(max((now - began) / 5, _SHORTEST_PAUSE), _LONGEST_PAUSE) - (now - asked)
         yield Wait(max(min(pause, began + timeout - now), 0))

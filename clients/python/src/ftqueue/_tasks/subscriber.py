@@ -10,10 +10,10 @@ from typing import TypeVar
 
 from .._plain import find, pb
 from .._plain.session import Session
+from .._plain.status import look_up
 from .._plain.steps import Steps
 from ..errors import Denied, Error, NotFound
 from ..values import Filter, Item
-from . import results
 from .events import matches
 
 T = TypeVar("T")
@@ -33,7 +33,7 @@ class Subscriber:
         """The scope of its newest job with this key, also if only a dead letter is left."""
         wanted = pb.GetJobRequest(queue=self.queue, key=key, key_scope=self.own, task=self.task, topics=self.patterns)
         try:
-            return [(yield from results.look(self.session, wanted)).item.key_scope or self.own]
+            return [(yield from look_up(self.session, wanted)).item.key_scope or self.own]
         except Denied:
             return self._without_reading()
 

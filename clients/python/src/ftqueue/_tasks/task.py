@@ -25,18 +25,18 @@ from typing import (
 from .._flows import batch
 from .._flows.inputs import Child
 from .._flows.protocols import NewChild
-from .._flows.status import JobStatus, status_of
 from .._flows.values import BATCH, Joined
 from .._json.hints import signature_of
 from .._json.notes import to_text
 from .._json.write import write
 from .._plain import convert, find, flows, letters, pb, queues
 from .._plain.items import push
+from .._plain.status import JobStatus, look_up, status_of
 from .._plain.steps import Steps, run, run_async
 from ..client import AsyncClient, Client
 from ..errors import Error, Full, NotFound
 from ..values import Failure, Filter, Item, ItemOptions, NewItem, Seconds
-from . import limits, parts, results, templates, transaction
+from . import limits, parts, templates, transaction
 from .arguments import HEADER, Codec, ReturnCodec, note_defaults, passed_on
 from .declared import Declared
 from .hooks import Hook, Send, around_send, has_hooks, store_once
@@ -365,7 +365,7 @@ class Task(Generic[P]):
 
     def _status(self, id: int | None, key: str | None) -> Steps[JobStatus]:
         flows.which(id or None, key)
-        return status_of((yield from results.look(self._app.client._session, self._wanted(id, key))))
+        return status_of((yield from look_up(self._app.client._session, self._wanted(id, key))))
 
     def _scopes(
         self, id: int | None, key: str | None, look: Callable[[Subscriber, str], Steps[list[str]]]

@@ -20,8 +20,8 @@ from django.utils.json import normalize_json
 
 from .. import Item, Reject
 from .._plain import convert, pb
+from .._plain.status import look_up
 from .._plain.steps import run
-from .._tasks import results
 from .._tasks.arguments import HEADER, RETURNED
 from . import _using
 from ._project import get_app
@@ -90,7 +90,7 @@ def load(id: str, backend: str) -> TaskResult:
     parts = _ID.fullmatch(id)
     if parts and id.isprintable() and len(parts[1].encode()) <= 100:
         queue, key = parts.groups()
-        found = run(results.look(get_app().client._session, pb.GetJobRequest(queue=queue, key=key)))
+        found = run(look_up(get_app().client._session, pb.GetJobRequest(queue=queue, key=key)))
         if found.state != pb.GetJobResponse.STATE_GONE:
             try:
                 return _read(found, id, backend)
