@@ -90,7 +90,8 @@ func (s *subscriber) toRepeat() ([]string, error) {
 // toRetry returns the scope of its newest job, also if only a dead letter is left.
 func (s *subscriber) toRetry() ([]string, error) {
 	var found *api.GetJobResponse
-	found, s.err = s.client.API.GetJob(s.ctx, api.GetJobRequest{Queue: s.defaults.Queue, Key: s.key, KeyScope: s.own, Topics: s.topics})
+	// Its scope stands for its task. Without a task, another's result would count if its name fits a pattern.
+	found, s.err = s.client.API.GetJob(s.ctx, api.GetJobRequest{Queue: s.defaults.Queue, Key: s.key, Task: s.own, Topics: s.topics})
 	return s.unlessDenied(s.scopeOf(value(value(found).Item)))
 }
 
