@@ -20,7 +20,10 @@ onBoth("a sender's mistakes have their cures", async (app) => {
   const batch = app.task<{ results: unknown[] }>("batch", { batch: true }).after(task, [large]);
   await assert.rejects(batch.send({}), /for more, call job.spawn/);
   await task.send({}, { key: "7" });
-  await assert.rejects(task.result(await task.send({}, { key: "7" })), /skipped because of its key, so name the job by \{ key \}/);
+  await assert.rejects(
+    task.result(await task.send({}, { key: "7" })),
+    /skipped because of its key, so name the job by \{ key \}/,
+  );
   assert.throws(() => app.task("other", { topics: ["order.paid"] }), /give each task its own queue/);
 });
 

@@ -68,7 +68,7 @@ fn last_progress(job: &Item) -> Option<Progress> {
     let saved = job.flow.as_ref()?.saved.as_ref()?;
     let all = saved.children.map(|it| it.numbers().iter().sum());
     let own = saved.progress.map(|it| Progress { done: it.done, total: it.total });
-    own.or(all.map(|total| Progress { done: total, total }))
+    own.or_else(|| all.map(|total| Progress { done: total, total }))
 }
 
 /// The id to which a link leads.

@@ -45,6 +45,7 @@ impl Queues {
     /// A queue's settings as they would be without its overrides.
     pub(crate) fn settings_beneath(&self, name: &Name) -> Option<Settings> {
         let queue = self.named(name)?;
-        Some(queue.texts().map_or(*queue.settings(), |it| it.beneath(queue.settings()).0))
+        let settings = queue.settings();
+        Some(queue.texts().map_or(*settings, |it| it.beneath(settings).0))
     }
 }
