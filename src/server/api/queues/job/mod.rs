@@ -21,9 +21,9 @@ use crate::server::api::shares::Pool;
 use crate::server::callers::Right;
 use crate::server::runtime::{Readiness, Refusal};
 
-/// A call that waits looks again after a tenth of its wait so far, within these bounds. A look takes microseconds.
+/// A call that waits looks again after a thirtieth of its wait so far, within these bounds. A look takes microseconds.
 const SHORTEST_PAUSE: Duration = Duration::from_millis(1);
-const LONGEST_PAUSE: Duration = Duration::from_millis(200);
+const LONGEST_PAUSE: Duration = Duration::from_millis(100);
 
 impl QueuesService {
     /// Without a place to wait, it answers at once.
@@ -95,7 +95,7 @@ impl QueuesService {
             }
             // Otherwise it would never end for a key that is sent again and again.
             Arc::make_mut(&mut wanted).stay_with(id);
-            let pause = (begun.elapsed() / 10).clamp(SHORTEST_PAUSE, LONGEST_PAUSE);
+            let pause = (begun.elapsed() / 30).clamp(SHORTEST_PAUSE, LONGEST_PAUSE);
             tokio::time::sleep(pause.min(left)).await;
         }
     }
