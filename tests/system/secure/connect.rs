@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Full};
@@ -50,9 +51,21 @@ impl Caller {
         Self { address: cluster.replicas[0].grpc, version, tls }
     }
 
-    /// The status, and the body if it is JSON.
+    /// The status, and the body if it is JSON. On a busy machine, it waits until the replica has time to verify a certificate.
     async fn send(&self, request: Builder, body: &str) -> (u16, Value) {
         let request = request.body(Full::new(Bytes::from(body.to_owned()))).unwrap();
+        let begun = Instant::now();
+        loop {
+            let (status, body) = self.send_once(request.clone()).await;
+            if status != 429 || !body.to_string().contains("too many certificates") {
+                return (status, body);
+            }
+            assert!(begun.elapsed() < LIMIT, "{body}");
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    }
+
+    async fn send_once(&self, request: Request<Full<Bytes>>) -> (u16, Value) {
         let stream = TokioIo::new(connect(self.address, &self.tls).await.unwrap());
         let response = if self.version == "h2" {
             let (mut send, connection) =
