@@ -320,6 +320,18 @@ func (c Client) ListSubscriptions(ctx context.Context, request ListSubscriptions
 	return invoke[ListSubscriptionsResponse](ctx, c, call)
 }
 
+// Stores the settings, schedules, subscriptions and failure handlers of an app's code, or compares them with the cluster.
+// Each queue gets those of the newest release that has a running worker: docs/reference/python-deploys.md has the rules.
+//
+// It needs the permissions of SetQueue, SetSchedule and Subscribe for what it declares, and changes nothing without them.
+// After another error, some of it can be stored. A repeat stores the rest.
+//
+// Errors: those of these three calls. MODE_WORK gets a notice for a lack of room, instead of an error.
+func (c Client) Declare(ctx context.Context, request DeclareRequest) (*DeclareResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/Declare", Request: &request, Repeatable: true}
+	return invoke[DeclareResponse](ctx, c, call)
+}
+
 // Succeeds if the cluster has finished its upgrade to a release. A library calls it once, before its first other call.
 // It needs no permission. The replica answers from its own state, and writes nothing.
 //
@@ -1403,6 +1415,9 @@ type SetQueueRequest struct {
 	TaskAttempts map[string]uint32 `wire:"13"`
 	// Makes max_attempts the default again, as if nobody had set it: see Queue.default_attempts.
 	DefaultAttempts bool `wire:"14"`
+	// For an operator's change: each of its settings that an app declares becomes an override, so that no worker undoes it. The
+	// declared value ends that override instead. A full memory takes no override, and the change is then a plain one.
+	OverrideDeclared bool `wire:"15"`
 }
 
 // A queue's limits, retry delays, and how long it keeps things. In a request, a field that is not set stays as it is.
@@ -2130,6 +2145,163 @@ type ListSubscriptionsResponse struct {
 	NextPageToken string `wire:"2"`
 	// The call's place in the order of all calls, from 1.
 	Sequence uint64 `wire:"3"`
+}
+
+// The request of Declare. It can have 1 MiB, and 20,000 entries in all its lists.
+type DeclareRequest struct {
+	// The app's name: up to 1,000 bytes. Schedules and subscriptions need one. Without one, nothing is ever undone.
+	App string `wire:"1"`
+	// Up to 16 letters from a to z, such as "py". Releases in two languages count as two programs.
+	Language string `wire:"2"`
+	// What the call does.
+	Mode Mode `wire:"3"`
+	// The settings, once for each queue. Only queue, paused, lease_duration, max_attempts and policy can be set.
+	Queues []SetQueueRequest `wire:"4"`
+	// The schedules. Their jobs get the header `declared-in-code`, and outside UTC also `ftqueue-time-zone`.
+	Schedules []Schedule `wire:"5"`
+	// The subscriptions.
+	Subscriptions []Subscription `wire:"6"`
+	// The app's tasks, without their failure handlers.
+	Tasks []DeclaredTask `wire:"7"`
+	// The queues from which the worker takes jobs. A worker needs the permission `work` on them.
+	Serves []string `wire:"8"`
+	// For MODE_WORK and MODE_LEAVE: a random text of 1 to 40 bytes, which a worker keeps until it stops.
+	Worker string `wire:"9"`
+	// The `renewal` of this worker's last response; empty when it starts.
+	Renewal string `wire:"10"`
+}
+
+// What the call does.
+type Mode int32
+
+const (
+	// No mode is given.
+	ModeUnspecified Mode = 0
+	// A deploy step: stores all, whichever releases run. It also turns off the failure handlers and max attempts that its tasks
+	// no longer have, and accepts renamed tasks.
+	ModeStore Mode = 1
+	// The same, and deletes the schedules of its queues that any app has declared, except its own.
+	ModePrune Mode = 2
+	// A dry run: changes nothing, and gives the differences. It needs only the permission `read`.
+	ModeCheck Mode = 3
+	// A worker starts, or still runs. It repeats the call after `renew_after`. After 60 s without one, it counts as gone.
+	ModeWork Mode = 4
+	// The same for a worker that stores nothing, and counts for no release. It only gets the notices about its tasks.
+	ModeWatch Mode = 5
+	// A worker of MODE_WORK stops, so an older release can take over at once. Wait for its last call first.
+	ModeLeave Mode = 6
+)
+
+// String returns the value as a word, or as a number if it is of a newer release.
+func (v Mode) String() string {
+	return word(v, map[Mode]string{0: "unspecified", 1: "store", 2: "prune", 3: "check", 4: "work", 5: "watch", 6: "leave"})
+}
+
+// LogValue gives a log in JSON the word too.
+func (v Mode) LogValue() slog.Value {
+	return slog.StringValue(v.String())
+}
+
+// A task of an app.
+type DeclaredTask struct {
+	// What its jobs have as the header `task`.
+	Name string `wire:"1"`
+	// The queue to which it is sent.
+	Queue string `wire:"2"`
+	// Whether it has a failure handler. Its name can then have up to 89 bytes.
+	OnFailure bool `wire:"3"`
+	// How many attempts it asks for; 0 for those of its queue.
+	MaxAttempts uint32 `wire:"4"`
+	// Whether it handles the events of topics.
+	HandlesEvents bool `wire:"5"`
+	// Whether another program runs it. This app then turns off nothing for it.
+	OnlySent bool `wire:"6"`
+}
+
+// The response of Declare.
+type DeclareResponse struct {
+	// What the caller should log: up to 100 lines. A worker gets each trouble once, while it lasts.
+	Notices []Notice `wire:"1"`
+	// Only for MODE_CHECK: up to 1,000, drift first.
+	Differences []Difference `wire:"2"`
+	// The queues whose limits found no room. Take no jobs from them until the next response.
+	Held []string `wire:"3"`
+	// For the worker's next call.
+	Renewal string `wire:"4"`
+	// When the worker calls again; not set if it need not.
+	RenewAfter *time.Duration `wire:"5"`
+	// The place of its last step in the order of all calls, from 1.
+	Sequence uint64 `wire:"6"`
+}
+
+// A line for a worker's log.
+type Notice struct {
+	// How grave it is.
+	Level Level `wire:"1"`
+	// One line, in which names are escaped.
+	Text string `wire:"2"`
+}
+
+// How grave it is.
+type Level int32
+
+const (
+	// It is never sent.
+	LevelUnspecified Level = 0
+	// Something has changed as it should.
+	LevelInfo Level = 1
+	// Something may be wrong.
+	LevelWarning Level = 2
+	// Jobs are affected.
+	LevelError Level = 3
+)
+
+// String returns the value as a word, or as a number if it is of a newer release.
+func (v Level) String() string {
+	return word(v, map[Level]string{0: "unspecified", 1: "info", 2: "warning", 3: "error"})
+}
+
+// LogValue gives a log in JSON the word too.
+func (v Level) LogValue() slog.Value {
+	return slog.StringValue(v.String())
+}
+
+// One difference between an app's code and the cluster.
+type Difference struct {
+	// The name of the queue that it is about.
+	Queue string `wire:"1"`
+	// Which side has what.
+	Kind Kind `wire:"2"`
+	// Whether it needs mending, by MODE_PRUNE unless the text says how.
+	Drift bool `wire:"3"`
+	// One line that begins with the queue, and in which names are escaped.
+	Text string `wire:"4"`
+}
+
+// Which side has what.
+type Kind int32
+
+const (
+	// It is never sent.
+	KindUnspecified Kind = 0
+	// Only the code has it.
+	KindMissing Kind = 1
+	// The two disagree.
+	KindDiffers Kind = 2
+	// An override holds.
+	KindOverridden Kind = 3
+	// Only the cluster has it.
+	KindUndeclared Kind = 4
+)
+
+// String returns the value as a word, or as a number if it is of a newer release.
+func (v Kind) String() string {
+	return word(v, map[Kind]string{0: "unspecified", 1: "missing", 2: "differs", 3: "overridden", 4: "undeclared"})
+}
+
+// LogValue gives a log in JSON the word too.
+func (v Kind) LogValue() slog.Value {
+	return slog.StringValue(v.String())
 }
 
 // The request of CheckRelease.

@@ -29,7 +29,7 @@ pub use self::internal::{InternalOp, RatedGroup, SlotBatch};
 pub use self::name::{Name, QueueId};
 pub(crate) use self::name::{integer, is_internal};
 pub(crate) use self::sender::Sender;
-pub(crate) use self::share::{RESULTS, is_prefix, most_for_all, with_reserve};
+pub(crate) use self::share::{RELEASES, RESULTS, is_prefix, most_for_all, with_reserve};
 pub use self::share::{Resource, prefix_of};
 pub use self::terms::{Condition, Terms, Timing};
 use self::work::{JobOp, JobReply};

@@ -7,7 +7,7 @@ use crate::model::codec::Malformed;
 /// What the name of a queue of results begins with. The name of its source follows.
 pub(crate) const RESULTS: &str = "ftqueue.results.";
 /// The same for the queue in which the workers of an app note their releases. The name of the app follows.
-const RELEASES: &str = "ftqueue.releases.";
+pub(crate) const RELEASES: &str = "ftqueue.releases.";
 /// The reserve is this part of a limit, on top of it.
 const RESERVE: u64 = 9;
 

@@ -341,6 +341,22 @@ impl Executor {
         })
     }
 
+    /// Executes a command of the replica's own, which needs no permission.
+    ///
+    /// # Errors
+    /// If the replica refuses.
+    pub(super) async fn execute_own(
+        &self,
+        command: Command,
+        timeout: Duration,
+    ) -> Result<Executed, Failure> {
+        if timeout.is_zero() {
+            return Err(Failure::Refused(no_time()));
+        }
+        let executed = self.submit(Operation::new(command, None), timeout, None, None).await;
+        executed.map_err(|stopped| Failure::Refused(stopped.unchecked()))
+    }
+
     fn deny(&self, pass: &Pass, call: &str, missing: Missing) -> Failure {
         let caller = pass.caller.as_deref().map(Caller::name).unwrap_or_default().to_owned();
         let denial = Denial::RightMissing { caller, missing };

@@ -171,6 +171,8 @@ fn usual(kind: &MessageDescriptor) -> DynamicMessage {
         let value = match field.name() {
             "cron" => Value::String("0 0 1 1 *".to_owned()),
             "action" | "states" => Value::EnumNumber(1),
+            // A worker's call does the most.
+            "mode" => Value::EnumNumber(4),
             "clear_overrides" => Value::String("*".to_owned()),
             // Elsewhere there is a body instead.
             "text" if kind.name() != "Traceback" => continue,
@@ -234,6 +236,17 @@ async fn is_answered(
     if method.name() == "SetQueue" && removes_items(&request) {
         // The later methods need the items of `q`.
         request.set_field_by_name("queue", Value::String("aging".to_owned()));
+    }
+    if method.name() == "Declare" {
+        let queues = request.get_field_by_name_mut("queues").unwrap().as_list_mut().unwrap();
+        for settings in queues.iter_mut().filter_map(Value::as_message_mut) {
+            // The usual ones of a `SetQueue` cannot be declared.
+            settings.clear_field_by_name("remove_annotations");
+            settings.clear_field_by_name("clear_overrides");
+            if removes_items(settings) {
+                settings.set_field_by_name("queue", Value::String("aging".to_owned()));
+            }
+        }
     }
     let Err(status) = call(&channel, &method, request.clone()).await else { return true };
     let is_fault = matches!(status.code(), Code::Internal | Code::Unknown);

@@ -127,6 +127,12 @@ fn row(path: &str, Target { label, queue_id, lease, item }: Target) -> (&'static
             let release = "0.7.0".to_owned();
             row!("known", Nothing, CheckReleaseRequest { release })
         }
+        // What a name and its notes allow is tested with the Python library.
+        "Queues/Declare" => {
+            let mode = declare_request::Mode::Store.into();
+            let queues = vec![SetQueueRequest { queue, paused, ..Default::default() }];
+            row!("manage", Name, DeclareRequest { mode, queues })
+        }
         "Queues/SetSchedule" => row!("manage and push", Name, SetScheduleRequest { schedule }),
         "Queues/DeleteSchedule" => row!("manage", Name, DeleteScheduleRequest { queue, name }),
         "Queues/ListSchedules" => row!("read", Name, ListSchedulesRequest { queue }),

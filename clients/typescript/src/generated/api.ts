@@ -37,6 +37,7 @@ export interface Calls {
   Subscribe: [SubscribeRequest, SubscribeResponse];
   Unsubscribe: [UnsubscribeRequest, UnsubscribeResponse];
   ListSubscriptions: [ListSubscriptionsRequest, ListSubscriptionsResponse];
+  Declare: [DeclareRequest, DeclareResponse];
   CheckRelease: [CheckReleaseRequest, CheckReleaseResponse];
 }
 
@@ -232,6 +233,7 @@ export interface SetQueueRequest {
   clearOverrides?: string[];
   taskAttempts?: Record<string, number>;
   defaultAttempts?: boolean;
+  overrideDeclared?: boolean;
 }
 
 export interface PolicyInput {
@@ -425,6 +427,28 @@ export interface ListSubscriptionsRequest {
   topic?: string;
   pageSize?: number;
   pageToken?: string;
+}
+
+export interface DeclareRequest {
+  app?: string;
+  language?: string;
+  mode?: "MODE_STORE" | "MODE_PRUNE" | "MODE_CHECK" | "MODE_WORK" | "MODE_WATCH" | "MODE_LEAVE";
+  queues?: SetQueueRequest[];
+  schedules?: ScheduleInput[];
+  subscriptions?: SubscriptionInput[];
+  tasks?: DeclaredTaskInput[];
+  serves?: string[];
+  worker?: string;
+  renewal?: string;
+}
+
+export interface DeclaredTaskInput {
+  name?: string;
+  queue?: string;
+  onFailure?: boolean;
+  maxAttempts?: number;
+  handlesEvents?: boolean;
+  onlySent?: boolean;
 }
 
 export interface CheckReleaseRequest {
@@ -1001,6 +1025,27 @@ export interface Subscription {
   queue: string;
   pattern: string;
   lossy: boolean;
+}
+
+export interface DeclareResponse {
+  notices: Notice[];
+  differences: Difference[];
+  held: string[];
+  renewal: string;
+  renewAfter?: number;
+  sequence: bigint;
+}
+
+export interface Notice {
+  level: "LEVEL_INFO" | "LEVEL_WARNING" | "LEVEL_ERROR";
+  text: string;
+}
+
+export interface Difference {
+  queue: string;
+  kind: "KIND_MISSING" | "KIND_DIFFERS" | "KIND_OVERRIDDEN" | "KIND_UNDECLARED";
+  drift: boolean;
+  text: string;
 }
 
 export interface CheckReleaseResponse {

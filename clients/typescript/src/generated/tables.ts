@@ -38,6 +38,7 @@ export const CALLS: Record<keyof Calls, Call> = {
   Subscribe: {"path": "/ftqueue.v1.Queues/Subscribe", "input": "SubscribeRequest", "output": "SubscribeResponse", "named": false, "repeat": "REPEAT_SAFE", "overrides": []},
   Unsubscribe: {"path": "/ftqueue.v1.Queues/Unsubscribe", "input": "UnsubscribeRequest", "output": "UnsubscribeResponse", "named": false, "repeat": "REPEAT_SAFE", "overrides": []},
   ListSubscriptions: {"path": "/ftqueue.v1.Queues/ListSubscriptions", "input": "ListSubscriptionsRequest", "output": "ListSubscriptionsResponse", "named": false, "repeat": "REPEAT_SAFE", "overrides": []},
+  Declare: {"path": "/ftqueue.v1.Queues/Declare", "input": "DeclareRequest", "output": "DeclareResponse", "named": false, "repeat": "REPEAT_SAFE", "overrides": []},
   CheckRelease: {"path": "/ftqueue.v1.Queues/CheckRelease", "input": "CheckReleaseRequest", "output": "CheckReleaseResponse", "named": false, "repeat": "REPEAT_SAFE", "overrides": []},
 };
 
@@ -64,7 +65,7 @@ export const MESSAGES: Record<string, Record<string, Field>> = {
   JobId: {"queue": ["string", "plain"], "id": ["bigint", "plain"]},
   SendSignalRequest: {"queue": ["string", "plain"], "id": ["bigint", "optional"], "key": ["string", "optional"], "name": ["string", "plain"], "body": ["bytes", "plain"], "text": ["string", "plain"], "oneTimeName": ["string", "plain"], "keyScope": ["string", "plain"]},
   ChangeFlowRequest: {"queue": ["string", "plain"], "id": ["bigint", "optional"], "key": ["string", "optional"], "action": ["string", "optional"], "pageToken": ["string", "plain"], "keyScope": ["string", "plain"]},
-  SetQueueRequest: {"queue": ["string", "plain"], "paused": ["boolean", "optional"], "leaseDuration": ["Duration", "optional"], "maxAttempts": ["number", "optional"], "policy": ["Policy", "optional"], "mustExist": ["boolean", "plain"], "mustBeNew": ["boolean", "plain"], "annotations": ["map", "plain"], "removeAnnotations": ["string", "list"], "onFailure": ["map", "plain"], "asOverride": ["boolean", "plain"], "clearOverrides": ["string", "list"], "taskAttempts": ["map", "plain"], "defaultAttempts": ["boolean", "plain"]},
+  SetQueueRequest: {"queue": ["string", "plain"], "paused": ["boolean", "optional"], "leaseDuration": ["Duration", "optional"], "maxAttempts": ["number", "optional"], "policy": ["Policy", "optional"], "mustExist": ["boolean", "plain"], "mustBeNew": ["boolean", "plain"], "annotations": ["map", "plain"], "removeAnnotations": ["string", "list"], "onFailure": ["map", "plain"], "asOverride": ["boolean", "plain"], "clearOverrides": ["string", "list"], "taskAttempts": ["map", "plain"], "defaultAttempts": ["boolean", "plain"], "overrideDeclared": ["boolean", "plain"]},
   Policy: {"maxItems": ["bigint", "optional"], "maxBytes": ["bigint", "optional"], "maxLeased": ["number", "optional"], "maxPerHour": ["number", "optional"], "maxLeasedPerGroup": ["number", "optional"], "retryDelay": ["Duration", "optional"], "maxRetryDelay": ["Duration", "optional"], "retryJitter": ["boolean", "optional"], "keepKeys": ["Duration", "optional"], "keepDead": ["Duration", "optional"], "rate": ["Rate", "optional"], "maxAge": ["Duration", "optional"], "maxIdle": ["Duration", "optional"], "keyWindow": ["Duration", "optional"], "deadQueue": ["string", "optional"], "ratePerGroup": ["Rate", "optional"], "exemptWakes": ["boolean", "optional"], "keepArguments": ["boolean", "optional"]},
   Rate: {"count": ["number", "plain"], "period": ["Duration", "optional"], "burst": ["number", "plain"]},
   GetQueueRequest: {"queue": ["string", "plain"]},
@@ -90,6 +91,8 @@ export const MESSAGES: Record<string, Record<string, Field>> = {
   Subscription: {"queue": ["string", "plain"], "pattern": ["string", "plain"], "lossy": ["boolean", "plain"]},
   UnsubscribeRequest: {"queue": ["string", "plain"], "pattern": ["string", "plain"]},
   ListSubscriptionsRequest: {"queue": ["string", "plain"], "topic": ["string", "plain"], "pageSize": ["number", "plain"], "pageToken": ["string", "plain"]},
+  DeclareRequest: {"app": ["string", "plain"], "language": ["string", "plain"], "mode": ["string", "optional"], "queues": ["SetQueueRequest", "list"], "schedules": ["Schedule", "list"], "subscriptions": ["Subscription", "list"], "tasks": ["DeclaredTask", "list"], "serves": ["string", "list"], "worker": ["string", "plain"], "renewal": ["string", "plain"]},
+  DeclaredTask: {"name": ["string", "plain"], "queue": ["string", "plain"], "onFailure": ["boolean", "plain"], "maxAttempts": ["number", "plain"], "handlesEvents": ["boolean", "plain"], "onlySent": ["boolean", "plain"]},
   CheckReleaseRequest: {"release": ["string", "plain"]},
   StatusResponse: {"replica": ["number", "plain"], "incarnation": ["bigint", "plain"], "status": ["string", "plain"], "statusMs": ["bigint", "plain"], "view": ["View", "optional"], "promised": ["string", "plain"], "serving": ["boolean", "plain"], "whyNot": ["string", "plain"], "servingMs": ["bigint", "plain"], "delivered": ["bigint", "plain"], "committed": ["bigint", "plain"], "durable": ["bigint", "plain"], "ordered": ["bigint", "plain"], "sequence": ["bigint", "plain"], "openCalls": ["bigint", "plain"], "durability": ["string", "plain"], "peers": ["Peer", "list"], "reason": ["string", "plain"], "rejects": ["string", "plain"], "security": ["Security", "optional"], "usage": ["Usage", "optional"], "configuration": ["Configuration", "optional"], "comparison": ["Comparison", "optional"], "upgrade": ["Upgrade", "optional"], "clusterName": ["string", "plain"]},
   View: {"number": ["string", "plain"], "members": ["Member", "list"], "start": ["bigint", "plain"], "passive": ["number", "list"]},
@@ -150,5 +153,8 @@ export const MESSAGES: Record<string, Record<string, Field>> = {
   SubscribeResponse: {"created": ["boolean", "plain"], "sequence": ["bigint", "plain"], "warning": ["string", "plain"]},
   UnsubscribeResponse: {"removed": ["boolean", "plain"], "sequence": ["bigint", "plain"]},
   ListSubscriptionsResponse: {"subscriptions": ["Subscription", "list"], "nextPageToken": ["string", "plain"], "sequence": ["bigint", "plain"]},
+  DeclareResponse: {"notices": ["Notice", "list"], "differences": ["Difference", "list"], "held": ["string", "list"], "renewal": ["string", "plain"], "renewAfter": ["Duration", "optional"], "sequence": ["bigint", "plain"]},
+  Notice: {"level": ["string", "optional"], "text": ["string", "plain"]},
+  Difference: {"queue": ["string", "plain"], "kind": ["string", "optional"], "drift": ["boolean", "plain"], "text": ["string", "plain"]},
   CheckReleaseResponse: {},
 };

@@ -51,6 +51,7 @@ pub(crate) use items::rate_limit::LONGEST_REFILL;
 pub(crate) use items::slots::Taken;
 pub(crate) use items::stall::Stall;
 pub use limits::Limits;
+pub(crate) use observe::configured::Configured;
 pub(crate) use observe::facts::{Hindrance, Holding, QueueFacts};
 pub(crate) use observe::holders::Family;
 pub use observe::holders::{HeldFor, Holder};

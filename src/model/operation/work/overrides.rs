@@ -65,7 +65,8 @@ impl SettingSet {
         Self(rows.fold(0, |bits, row| bits | 1 << row.tag))
     }
 
-    fn given_in(changes: &SettingChanges) -> Self {
+    /// Those of which the changes have any part.
+    pub(crate) fn given_in(changes: &SettingChanges) -> Self {
         Self::of_names(|name| changes.given().any(|(row, _)| name_of(row) == name))
     }
 
@@ -73,13 +74,19 @@ impl SettingSet {
         self.rows().any(|row| name_of(row) == name)
     }
 
-    fn rows(self) -> impl Iterator<Item = &'static Row> {
+    /// Their rows, by tag.
+    pub(crate) fn rows(self) -> impl Iterator<Item = &'static Row> {
         SettingChanges::ROWS.iter().filter(move |row| self.0 >> row.tag & 1 == 1)
     }
 
     /// The values that these settings have there.
     fn pick(self, settings: &Settings) -> SettingChanges {
-        let (all, mut picked) = (settings.values(), SettingChanges::default());
+        self.part_of(&settings.values())
+    }
+
+    /// The changes to these settings.
+    pub(crate) fn part_of(self, all: &SettingChanges) -> SettingChanges {
+        let mut picked = SettingChanges::default();
         for (tag, value) in self.rows().filter_map(|row| Some((row.tag, all.get(row.tag)?))) {
             picked.put(tag, value);
         }

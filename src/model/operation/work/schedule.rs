@@ -7,7 +7,7 @@ use super::encoding::{content, name, read_text, text, write_content};
 use super::limits::{LATEST, MAX_CRON, MAX_HEADER_LENGTHS, MAX_NAME, MAX_SCHEDULED};
 use crate::model::codec::{Malformed, Reader, Writer};
 
-/// The header with which a library marks the job of a schedule that is in an app's code.
+/// The header that marks the job of a schedule that is in an app's code.
 pub(crate) const DECLARED: &str = "declared-in-code";
 
 /// An item that is pushed at fixed times.

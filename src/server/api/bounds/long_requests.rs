@@ -83,7 +83,6 @@ impl Reading {
             let taken = self.account.take(pool, length).map_err(Failure::Crowded)?;
             self.taken.get_or_init(|| taken);
         }
-        // Only a push or a commit can be so long.
         if length > MEDIUM { self.fields.read(of_message) } else { Ok(()) }
     }
 }

@@ -1,4 +1,4 @@
-//! Counts the fields of a long push, commit or save while it arrives.
+//! Counts the fields of a long push, commit, save or `Declare` while it arrives.
 //!
 //! Its length does not bound what decoding costs: 1 MiB holds half a million empty items, which become 38 MB before anybody
 //! looks at their number or at the caller's rights. prost has no such limit, so this follows the tags and lengths itself.
@@ -9,6 +9,8 @@ use crate::server::api::request::Violation;
 
 /// Twice as many as a valid push can have: each item with its body, options and headers.
 const MAX_FIELDS: usize = 2 * MAX_ITEMS * (9 + MAX_HEADERS);
+/// The most entries of a `Declare`, in all its lists.
+pub(in crate::server::api) const MAX_DECLARED: usize = 20_000;
 /// The tag of `PushRequest.items`, `PublishRequest.items`, `CommitRequest.pushes` and `Batch.items`: field 2, with a length.
 const ITEMS: u64 = 2 << 3 | 2;
 /// The tag of `CommitRequest.acks`, packed.
@@ -21,6 +23,8 @@ const CHILDREN: u64 = 5 << 3 | 2;
 pub(in crate::server::api) struct PushFields {
     /// The tag and the name of the field with its batches, if it has one.
     batches: Option<(u64, &'static str)>,
+    /// Only the outer fields of a `Declare` count.
+    is_declare: bool,
     fields: usize,
     /// Positions in the message: of the next frame, of the next byte that matters, and of the ends of the last batch and item.
     arrived: u64,
@@ -41,6 +45,10 @@ impl PushFields {
 
     pub(in crate::server::api) fn of_save() -> Self {
         Self { batches: Some((CHILDREN, "children")), ..Self::default() }
+    }
+
+    pub(in crate::server::api) fn of_declare() -> Self {
+        Self { is_declare: true, ..Self::default() }
     }
 
     /// Takes the next bytes of the message. Bodies are skipped, not read.
@@ -68,6 +76,7 @@ impl PushFields {
         let end = self.next.saturating_add(varint);
         let is_outside_batches = self.batches.is_some() && self.next > self.batch_ends;
         match self.tag.take() {
+            Some(tag) if self.is_declare && tag & 7 == 2 => self.next = end,
             // Each byte can be a lease.
             Some(ACKS) if is_outside_batches => {
                 self.next = end;
@@ -89,7 +98,11 @@ impl PushFields {
 
     fn count(&mut self, fields: usize) -> Result<(), Failure> {
         self.fields = self.fields.saturating_add(fields);
-        if self.fields > MAX_FIELDS {
+        // The request has a few single fields too.
+        if self.is_declare && self.fields > MAX_DECLARED + 10 {
+            return Err(too_many_declared());
+        }
+        if !self.is_declare && self.fields > MAX_FIELDS {
             let allowed =
                 format!("may have 1 to {MAX_ITEMS} items, with up to {MAX_HEADERS} headers each");
             return Err(Failure::Invalid(vec![Violation::OutOfRange {
@@ -111,6 +124,14 @@ impl PushFields {
         }
         Ok(())
     }
+}
+
+/// The refusal of a `Declare` with more than [`MAX_DECLARED`] entries.
+pub(in crate::server::api) fn too_many_declared() -> Failure {
+    let allowed = format!(
+        "may have up to {MAX_DECLARED} entries with queues, subscriptions, tasks and serves: store schedules that are data by SetSchedule"
+    );
+    Failure::Invalid(vec![Violation::OutOfRange { field: "schedules".into(), allowed }])
 }
 
 fn malformed() -> Failure {

@@ -65,6 +65,7 @@ impl Service<http::Request<Body>> for Bounded {
             Some("Push" | "Publish") => (MAX_PUSH, PushFields::default()),
             Some("Commit") => (MAX_PUSH, PushFields::of_commit()),
             Some("Save") => (MAX_PUSH, PushFields::of_save()),
+            Some("Declare") => (MAX_PUSH, PushFields::of_declare()),
             _ => (MAX_OTHER, PushFields::default()),
         };
         let (body, taken) = long_requests::watch(body, account(&head.extensions), limit, fields);
@@ -120,6 +121,11 @@ impl<'a> Reservation<'a> {
     /// Reserves memory for one item that was found. Most are short, and need not wait.
     pub(super) async fn for_item(&mut self, item: &Item) -> Result<(), Failure> {
         self.take(bytes_of(item), true).await
+    }
+
+    /// Reserves memory for a response that is complete. Most are short, and need not wait.
+    pub(super) async fn for_message(&mut self, it: &impl prost::Message) -> Result<(), Failure> {
+        self.take(it.encoded_len(), true).await
     }
 
     /// As [`Self::for_queues`], for a page of ids.

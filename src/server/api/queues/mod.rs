@@ -3,6 +3,7 @@
 mod answered;
 mod bodies;
 mod commit;
+mod declare;
 mod filter;
 mod find;
 mod flows;
@@ -49,18 +50,19 @@ use crate::net::proto::{
     AckRequest, AckResponse, AddTracebacksRequest, AddTracebacksResponse, ChangeFlowRequest,
     ChangeFlowResponse, ChangeItemsRequest, ChangeItemsResponse, CheckLeasesRequest,
     CheckLeasesResponse, CheckReleaseRequest, CheckReleaseResponse, CommitRequest, CommitResponse,
-    DeleteQueueRequest, DeleteQueueResponse, DeleteScheduleRequest, DeleteScheduleResponse,
-    FindItemsRequest, FindItemsResponse, FreeKeyRequest, FreeKeyResponse, GetItemRequest,
-    GetItemResponse, GetJobRequest, GetJobResponse, GetKeyRequest, GetKeyResponse, GetQueueRequest,
-    GetQueueResponse, ListItemsRequest, ListItemsResponse, ListQueuesRequest, ListQueuesResponse,
-    ListResultsRequest, ListResultsResponse, ListSchedulesRequest, ListSchedulesResponse,
-    ListSubscriptionsRequest, ListSubscriptionsResponse, MoveItemsByIdRequest,
-    MoveItemsByIdResponse, MoveItemsRequest, MoveItemsResponse, PublishRequest, PublishResponse,
-    PushRequest, PushResponse, Queue, ReceiveRequest, ReceiveResponse, ReleaseRequest,
-    ReleaseResponse, RemoveItemsRequest, RemoveItemsResponse, RenewRequest, RenewResponse,
-    RetryItemsRequest, RetryItemsResponse, SaveRequest, SaveResponse, SendSignalRequest,
-    SendSignalResponse, SetQueueRequest, SetQueueResponse, SetScheduleRequest, SetScheduleResponse,
-    SubscribeRequest, SubscribeResponse, UnsubscribeRequest, UnsubscribeResponse,
+    DeclareRequest, DeclareResponse, DeleteQueueRequest, DeleteQueueResponse,
+    DeleteScheduleRequest, DeleteScheduleResponse, FindItemsRequest, FindItemsResponse,
+    FreeKeyRequest, FreeKeyResponse, GetItemRequest, GetItemResponse, GetJobRequest,
+    GetJobResponse, GetKeyRequest, GetKeyResponse, GetQueueRequest, GetQueueResponse,
+    ListItemsRequest, ListItemsResponse, ListQueuesRequest, ListQueuesResponse, ListResultsRequest,
+    ListResultsResponse, ListSchedulesRequest, ListSchedulesResponse, ListSubscriptionsRequest,
+    ListSubscriptionsResponse, MoveItemsByIdRequest, MoveItemsByIdResponse, MoveItemsRequest,
+    MoveItemsResponse, PublishRequest, PublishResponse, PushRequest, PushResponse, Queue,
+    ReceiveRequest, ReceiveResponse, ReleaseRequest, ReleaseResponse, RemoveItemsRequest,
+    RemoveItemsResponse, RenewRequest, RenewResponse, RetryItemsRequest, RetryItemsResponse,
+    SaveRequest, SaveResponse, SendSignalRequest, SendSignalResponse, SetQueueRequest,
+    SetQueueResponse, SetScheduleRequest, SetScheduleResponse, SubscribeRequest, SubscribeResponse,
+    UnsubscribeRequest, UnsubscribeResponse,
 };
 use crate::server::callers::Right;
 use crate::server::monitor::Grace;
@@ -233,6 +235,18 @@ impl Queues for QueuesService {
         Ok(Response::new(CheckReleaseResponse {}))
     }
 
+    async fn declare(
+        &self,
+        request: Request<DeclareRequest>,
+    ) -> Result<Response<DeclareResponse>, Status> {
+        let call = Call::of(&request);
+        let mut reservation = Reservation::of(&request, call.timeout, &self.answers);
+        let implies_scopes = self.check_of_jobs(&request).implies_scopes;
+        let response = self.declare_app(call, request.into_inner(), implies_scopes).await?;
+        reservation.for_message(&response).await?;
+        Ok(reservation.respond(response))
+    }
+
     async fn release(
         &self,
         request: Request<ReleaseRequest>,
@@ -263,8 +277,13 @@ impl Queues for QueuesService {
     ) -> Result<Response<SetQueueResponse>, Status> {
         let (mut call, mut check) = (Call::of(&request), Check::default());
         let mut reservation = Reservation::of(&request, call.timeout, &self.answers);
-        let work;
+        let mut work;
+        let overrides_declared = request.get_ref().override_declared;
         (work, call.terms.condition) = check.set(request.into_inner(), &call.viewer());
+        if overrides_declared {
+            check.so_far()?;
+            work = Box::pin(self.override_declared(&mut call, work)).await?;
+        }
         let (queue, sequence) = self.one_queue((call, check, work), &mut reservation).await?;
         Ok(reservation.respond(SetQueueResponse { queue, sequence }))
     }

@@ -39,6 +39,7 @@ impl Check {
             clear_overrides,
             task_attempts,
             default_attempts,
+            override_declared: _,
         } = request;
         let (queue, policy) = (self.name("queue", queue), policy.unwrap_or_default());
         let (max_per_period, rate_period) = self.rate(&policy);

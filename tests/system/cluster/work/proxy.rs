@@ -192,6 +192,7 @@ service! {
     remove_items RemoveItemsRequest RemoveItemsResponse,
     commit CommitRequest CommitResponse,
     get_job GetJobRequest GetJobResponse,
+    declare DeclareRequest DeclareResponse,
     get_item GetItemRequest GetItemResponse,
     set_schedule SetScheduleRequest SetScheduleResponse,
     delete_schedule DeleteScheduleRequest DeleteScheduleResponse,

@@ -51,6 +51,7 @@ CALLS = {
     'Subscribe': Call('REPEAT_SAFE', []),
     'Unsubscribe': Call('REPEAT_SAFE', []),
     'ListSubscriptions': Call('REPEAT_SAFE', []),
+    'Declare': Call('REPEAT_SAFE', []),
     'CheckRelease': Call('REPEAT_SAFE', []),
     'Advance': Call('REPEAT_UNSAFE', []),
     'Take': Call('REPEAT_UNSAFE', []),

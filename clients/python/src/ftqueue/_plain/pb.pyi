@@ -1162,7 +1162,7 @@ class ChildResult(_message.Message):
     def __init__(self, number: _Optional[int] = ..., body: _Optional[bytes] = ..., body_lost: _Optional[bool] = ...) -> None: ...
 
 class SetQueueRequest(_message.Message):
-    __slots__ = ("queue", "paused", "lease_duration", "max_attempts", "policy", "must_exist", "must_be_new", "annotations", "remove_annotations", "on_failure", "as_override", "clear_overrides", "task_attempts", "default_attempts")
+    __slots__ = ("queue", "paused", "lease_duration", "max_attempts", "policy", "must_exist", "must_be_new", "annotations", "remove_annotations", "on_failure", "as_override", "clear_overrides", "task_attempts", "default_attempts", "override_declared")
     class AnnotationsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -1198,6 +1198,7 @@ class SetQueueRequest(_message.Message):
     CLEAR_OVERRIDES_FIELD_NUMBER: _ClassVar[int]
     TASK_ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
     DEFAULT_ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
+    OVERRIDE_DECLARED_FIELD_NUMBER: _ClassVar[int]
     queue: str
     paused: bool
     lease_duration: _duration_pb2.Duration
@@ -1212,7 +1213,8 @@ class SetQueueRequest(_message.Message):
     clear_overrides: _containers.RepeatedScalarFieldContainer[str]
     task_attempts: _containers.ScalarMap[str, int]
     default_attempts: bool
-    def __init__(self, queue: _Optional[str] = ..., paused: _Optional[bool] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_attempts: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., must_exist: _Optional[bool] = ..., must_be_new: _Optional[bool] = ..., annotations: _Optional[_Mapping[str, str]] = ..., remove_annotations: _Optional[_Iterable[str]] = ..., on_failure: _Optional[_Mapping[str, bool]] = ..., as_override: _Optional[bool] = ..., clear_overrides: _Optional[_Iterable[str]] = ..., task_attempts: _Optional[_Mapping[str, int]] = ..., default_attempts: _Optional[bool] = ...) -> None: ...
+    override_declared: bool
+    def __init__(self, queue: _Optional[str] = ..., paused: _Optional[bool] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_attempts: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., must_exist: _Optional[bool] = ..., must_be_new: _Optional[bool] = ..., annotations: _Optional[_Mapping[str, str]] = ..., remove_annotations: _Optional[_Iterable[str]] = ..., on_failure: _Optional[_Mapping[str, bool]] = ..., as_override: _Optional[bool] = ..., clear_overrides: _Optional[_Iterable[str]] = ..., task_attempts: _Optional[_Mapping[str, int]] = ..., default_attempts: _Optional[bool] = ..., override_declared: _Optional[bool] = ...) -> None: ...
 
 class Policy(_message.Message):
     __slots__ = ("max_items", "max_bytes", "max_leased", "max_per_hour", "max_leased_per_group", "retry_delay", "max_retry_delay", "retry_jitter", "keep_keys", "keep_dead", "rate", "max_age", "max_idle", "key_window", "dead_queue", "rate_per_group", "exempt_wakes", "keep_arguments")
@@ -1896,6 +1898,120 @@ class ListSubscriptionsResponse(_message.Message):
     next_page_token: str
     sequence: int
     def __init__(self, subscriptions: _Optional[_Iterable[_Union[Subscription, _Mapping]]] = ..., next_page_token: _Optional[str] = ..., sequence: _Optional[int] = ...) -> None: ...
+
+class DeclareRequest(_message.Message):
+    __slots__ = ("app", "language", "mode", "queues", "schedules", "subscriptions", "tasks", "serves", "worker", "renewal")
+    class Mode(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        MODE_UNSPECIFIED: _ClassVar[DeclareRequest.Mode]
+        MODE_STORE: _ClassVar[DeclareRequest.Mode]
+        MODE_PRUNE: _ClassVar[DeclareRequest.Mode]
+        MODE_CHECK: _ClassVar[DeclareRequest.Mode]
+        MODE_WORK: _ClassVar[DeclareRequest.Mode]
+        MODE_WATCH: _ClassVar[DeclareRequest.Mode]
+        MODE_LEAVE: _ClassVar[DeclareRequest.Mode]
+    MODE_UNSPECIFIED: DeclareRequest.Mode
+    MODE_STORE: DeclareRequest.Mode
+    MODE_PRUNE: DeclareRequest.Mode
+    MODE_CHECK: DeclareRequest.Mode
+    MODE_WORK: DeclareRequest.Mode
+    MODE_WATCH: DeclareRequest.Mode
+    MODE_LEAVE: DeclareRequest.Mode
+    APP_FIELD_NUMBER: _ClassVar[int]
+    LANGUAGE_FIELD_NUMBER: _ClassVar[int]
+    MODE_FIELD_NUMBER: _ClassVar[int]
+    QUEUES_FIELD_NUMBER: _ClassVar[int]
+    SCHEDULES_FIELD_NUMBER: _ClassVar[int]
+    SUBSCRIPTIONS_FIELD_NUMBER: _ClassVar[int]
+    TASKS_FIELD_NUMBER: _ClassVar[int]
+    SERVES_FIELD_NUMBER: _ClassVar[int]
+    WORKER_FIELD_NUMBER: _ClassVar[int]
+    RENEWAL_FIELD_NUMBER: _ClassVar[int]
+    app: str
+    language: str
+    mode: DeclareRequest.Mode
+    queues: _containers.RepeatedCompositeFieldContainer[SetQueueRequest]
+    schedules: _containers.RepeatedCompositeFieldContainer[Schedule]
+    subscriptions: _containers.RepeatedCompositeFieldContainer[Subscription]
+    tasks: _containers.RepeatedCompositeFieldContainer[DeclaredTask]
+    serves: _containers.RepeatedScalarFieldContainer[str]
+    worker: str
+    renewal: str
+    def __init__(self, app: _Optional[str] = ..., language: _Optional[str] = ..., mode: _Optional[_Union[DeclareRequest.Mode, str]] = ..., queues: _Optional[_Iterable[_Union[SetQueueRequest, _Mapping]]] = ..., schedules: _Optional[_Iterable[_Union[Schedule, _Mapping]]] = ..., subscriptions: _Optional[_Iterable[_Union[Subscription, _Mapping]]] = ..., tasks: _Optional[_Iterable[_Union[DeclaredTask, _Mapping]]] = ..., serves: _Optional[_Iterable[str]] = ..., worker: _Optional[str] = ..., renewal: _Optional[str] = ...) -> None: ...
+
+class DeclaredTask(_message.Message):
+    __slots__ = ("name", "queue", "on_failure", "max_attempts", "handles_events", "only_sent")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    ON_FAILURE_FIELD_NUMBER: _ClassVar[int]
+    MAX_ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
+    HANDLES_EVENTS_FIELD_NUMBER: _ClassVar[int]
+    ONLY_SENT_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    queue: str
+    on_failure: bool
+    max_attempts: int
+    handles_events: bool
+    only_sent: bool
+    def __init__(self, name: _Optional[str] = ..., queue: _Optional[str] = ..., on_failure: _Optional[bool] = ..., max_attempts: _Optional[int] = ..., handles_events: _Optional[bool] = ..., only_sent: _Optional[bool] = ...) -> None: ...
+
+class DeclareResponse(_message.Message):
+    __slots__ = ("notices", "differences", "held", "renewal", "renew_after", "sequence")
+    NOTICES_FIELD_NUMBER: _ClassVar[int]
+    DIFFERENCES_FIELD_NUMBER: _ClassVar[int]
+    HELD_FIELD_NUMBER: _ClassVar[int]
+    RENEWAL_FIELD_NUMBER: _ClassVar[int]
+    RENEW_AFTER_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    notices: _containers.RepeatedCompositeFieldContainer[Notice]
+    differences: _containers.RepeatedCompositeFieldContainer[Difference]
+    held: _containers.RepeatedScalarFieldContainer[str]
+    renewal: str
+    renew_after: _duration_pb2.Duration
+    sequence: int
+    def __init__(self, notices: _Optional[_Iterable[_Union[Notice, _Mapping]]] = ..., differences: _Optional[_Iterable[_Union[Difference, _Mapping]]] = ..., held: _Optional[_Iterable[str]] = ..., renewal: _Optional[str] = ..., renew_after: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., sequence: _Optional[int] = ...) -> None: ...
+
+class Notice(_message.Message):
+    __slots__ = ("level", "text")
+    class Level(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        LEVEL_UNSPECIFIED: _ClassVar[Notice.Level]
+        LEVEL_INFO: _ClassVar[Notice.Level]
+        LEVEL_WARNING: _ClassVar[Notice.Level]
+        LEVEL_ERROR: _ClassVar[Notice.Level]
+    LEVEL_UNSPECIFIED: Notice.Level
+    LEVEL_INFO: Notice.Level
+    LEVEL_WARNING: Notice.Level
+    LEVEL_ERROR: Notice.Level
+    LEVEL_FIELD_NUMBER: _ClassVar[int]
+    TEXT_FIELD_NUMBER: _ClassVar[int]
+    level: Notice.Level
+    text: str
+    def __init__(self, level: _Optional[_Union[Notice.Level, str]] = ..., text: _Optional[str] = ...) -> None: ...
+
+class Difference(_message.Message):
+    __slots__ = ("queue", "kind", "drift", "text")
+    class Kind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        KIND_UNSPECIFIED: _ClassVar[Difference.Kind]
+        KIND_MISSING: _ClassVar[Difference.Kind]
+        KIND_DIFFERS: _ClassVar[Difference.Kind]
+        KIND_OVERRIDDEN: _ClassVar[Difference.Kind]
+        KIND_UNDECLARED: _ClassVar[Difference.Kind]
+    KIND_UNSPECIFIED: Difference.Kind
+    KIND_MISSING: Difference.Kind
+    KIND_DIFFERS: Difference.Kind
+    KIND_OVERRIDDEN: Difference.Kind
+    KIND_UNDECLARED: Difference.Kind
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    DRIFT_FIELD_NUMBER: _ClassVar[int]
+    TEXT_FIELD_NUMBER: _ClassVar[int]
+    queue: str
+    kind: Difference.Kind
+    drift: bool
+    text: str
+    def __init__(self, queue: _Optional[str] = ..., kind: _Optional[_Union[Difference.Kind, str]] = ..., drift: _Optional[bool] = ..., text: _Optional[str] = ...) -> None: ...
 
 class CheckReleaseRequest(_message.Message):
     __slots__ = ("release",)

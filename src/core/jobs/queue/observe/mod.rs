@@ -5,6 +5,7 @@
 //! find     items that match a filter, and what they wait for
 //! job      one job, by its key or its lease
 //! facts    one queue at one moment
+//! configured  a queue's settings, schedules and subscriptions
 //! demand   how many of its jobs could be running at once
 //! stats    all queues, in steps
 //! turns    how prefixes share the places of a bounded list
@@ -18,6 +19,7 @@
 //! effects  the running hash of what operations did
 //! ```
 
+pub(super) mod configured;
 mod demand;
 mod effects;
 pub(super) mod facts;

@@ -1,0 +1,61 @@
+//! A deploy step. It stores all, and counts for no release.
+
+use std::collections::BTreeSet;
+
+use tonic::Status;
+
+use super::app::App;
+use super::cluster::Cluster;
+use super::notes::Notes;
+use super::renames::Survey;
+use super::report::Report;
+use super::{advice, orphans, store, tasks};
+use crate::model::operation::work::{DECLARED, Schedule};
+use crate::server::callers::Right;
+
+/// With `prunes`, it also deletes the schedules that are in no code any more.
+pub(super) async fn store_all(
+    cluster: &Cluster<'_>,
+    app: &App,
+    prunes: bool,
+    report: &mut Report,
+) -> Result<(), Status> {
+    let notes = Notes::open(cluster, app, Right::Manage).await?.and_then(Result::ok);
+    let queues = Vec::from_iter(app.queues.keys().cloned());
+    // The workers that follow would take the new values for the earlier ones.
+    if let Some(notes) = &notes {
+        let actual = cluster.look(queues.clone(), false).await?;
+        let before = queues.iter().flat_map(|it| store::values_before(app, notes, it, &actual));
+        notes.write(cluster, before.collect()).await?;
+    }
+    let mut refused = store::store(cluster, app, &queues).await?;
+    if prunes {
+        for (queue, present) in cluster.look(queues.clone(), true).await? {
+            let own = &app.wanted(&queue).schedules;
+            let outdated = present
+                .schedules
+                .values()
+                .filter(|it| is_declared(it) && !own.contains_key(&it.name));
+            let names = BTreeSet::from_iter(outdated.map(|it| &*it.name));
+            orphans::delete_schedules(cluster, app, notes.as_ref(), &present, &names, report)
+                .await?;
+        }
+        // That can have made room.
+        refused = store::store(cluster, app, &Vec::from_iter(refused.into_keys())).await?;
+    }
+    if let Some((_, why)) = refused.into_values().next() {
+        return Err(why);
+    }
+    for request in tasks::changes(cluster, app, true).await? {
+        tasks::store(cluster, request).await?;
+    }
+    if let Some(notes) = &notes {
+        Survey::new(cluster, app, notes).await?.finish(cluster, (app, notes), true, report).await?;
+    }
+    Ok(advice::tell(cluster, app, notes.as_ref(), report).await?)
+}
+
+/// Whether it is from the code of some app, and not from an operator.
+pub(super) fn is_declared(schedule: &Schedule) -> bool {
+    schedule.item.headers().iter().any(|(name, _)| *name == DECLARED)
+}
