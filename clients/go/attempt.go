@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"ftqueue/api"
-	"ftqueue/internal/cron"
 )
 
 // How long a function has to return after its context has ended.
@@ -24,8 +23,8 @@ func (w *Worker) newJob(item api.Item) (context.Context, *Job) {
 	job := &Job{Item: item, worker: w, handler: w.handlerOf(&item), ended: make(chan struct{})}
 	job.Task = cmp.Or(job.handler.defaults.Task, shortened(item.Headers[taskHeader]))
 	job.saver.version, job.saver.children = value(item.Saved).Version, value(value(item.Saved).Children)
-	if name := item.Headers[zoneHeader]; name != "" && !item.DueTime.IsZero() {
-		job.DueTime, job.flow.readsOtherwise = item.DueTime.In(cmp.Or(cron.Zone(name), time.UTC)), true
+	if zone := zoneOf(item); zone != nil && !item.DueTime.IsZero() {
+		job.DueTime, job.flow.readsOtherwise = item.DueTime.In(zone), true
 	}
 	job.saver.size = len(value(item.Saved).Checkpoint)
 	ctx, stop := context.WithCancelCause(context.WithValue(w.working, jobKey{}, job))

@@ -5,7 +5,6 @@
 package ftqueue
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -16,7 +15,6 @@ import (
 	"sync"
 
 	"ftqueue/api"
-	"ftqueue/internal/cron"
 )
 
 // A Client calls a cluster. It fails over between replicas, and its retries count once. Goroutines can share it.
@@ -144,32 +142,6 @@ func (c *Client) store(ctx context.Context, batch api.Batch, name *api.RequestNa
 func (c *Client) Publish(ctx context.Context, topic string, args any, options ...Option) error {
 	_, err := c.Send(ctx, Event(topic, args, options...))
 	return err
-}
-
-// Schedule creates or replaces the schedule with this name in the job's queue. It stays until it is deleted.
-// For a schedule that belongs to the code, use [Worker.Schedule].
-//
-// The cluster sends the job at each time of cron, such as "@daily" or "CRON_TZ=Europe/Berlin 30 2 * * MON-FRI".
-// An interval such as "@every 10s" or "@every 1d12h" fires at its multiples since 1970: 1 s to 366 days.
-// The DueTime of each job is in the schedule's zone: UTC, unless cron names another.
-func (c *Client) Schedule(ctx context.Context, name, cron string, job NewJob) error {
-	schedule, err := c.newSchedule(name, cron, job)
-	if err == nil {
-		_, err = c.API.SetSchedule(ctx, api.SetScheduleRequest{Schedule: &schedule})
-	}
-	return err
-}
-
-func (c *Client) newSchedule(name, times string, job NewJob) (api.Schedule, error) {
-	if err := c.checkUse(job); err != nil {
-		return api.Schedule{}, err
-	}
-	if err := job.complete(); err != nil {
-		return api.Schedule{}, err
-	}
-	_, zone := cron.Plain(times)
-	job.Headers[zoneHeader] = cmp.Or(zone, "UTC")
-	return api.Schedule{Queue: job.Queue, Name: name, Cron: times, Item: &job.NewItem}, c.checkFit(job, job, false)
 }
 
 func (c *Client) prepare(ctx context.Context, job *NewJob, inJob bool) error {

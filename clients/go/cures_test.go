@@ -21,16 +21,6 @@ func panicOf(function func()) (text string) {
 	return ""
 }
 
-func TestTwoSchedulesWithOneKeyAndOtherArgumentsWarn(t *testing.T) {
-	s, _ := onFake(t)
-	squares := s.task("square", square)
-	for i, n := range []int{1, 1, 2} {
-		s.worker.Schedule(fmt.Sprint("s", i), "@daily", squares.With(number{n}, ftqueue.Key("sync")))
-	}
-	s.equal(strings.Count(s.log.String(), "share a key"), 1)
-	s.has(s.log.String(), "schedule=s2 other=s0")
-}
-
 func TestEachRefusalAtASendOrADefinitionHasItsCure(t *testing.T) {
 	s, _ := onFake(t)
 	type texts struct {

@@ -25,7 +25,8 @@ type Failure[A any] struct {
 // It panics if the task has a handler already, a name of more than 89 bytes, or [Topics]: events name no task, so they fire no handler.
 //
 // The cluster adds one job of the task NAME.on_failure for each death, also by a crash, a cancel or an expiry.
-// That job has default retries and the task's time limit, and can use steps and follow-ups. No worker turns a handler off: ftqueue set --no-on-failure does.
+// That job has default retries and the task's time limit, and can use steps and follow-ups.
+// No worker turns a handler off: [Worker.Declare] and ftqueue set --no-on-failure do.
 func (t Task[A]) OnFailure(worker *Worker, function func(context.Context, *Job, Failure[A]) error) {
 	if len(t.Name()) > longestHandled {
 		panic(fmt.Sprintf("ftqueue: the name %q is too long for a task with a failure handler", t.Name()))

@@ -16,6 +16,9 @@ type slowReceives struct {
 }
 
 func (c slowReceives) Call(ctx context.Context, call api.Call, _ any) error {
+	if _, ok := call.Request.(*api.ReceiveRequest); !ok {
+		return nil
+	}
 	select {
 	case c.asked <- waitOf(call):
 	case <-ctx.Done():

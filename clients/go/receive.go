@@ -41,7 +41,9 @@ func (w *Worker) receiveAll(queues []string, untilEmpty bool) error {
 			free = 1
 		}
 		// Other queues go on, because their jobs may free the space.
-		open := slices.DeleteFunc(slices.Clone(queues), func(queue string) bool { return w.blocked[queue] >= w.config.Concurrency || w.withheld[queue] })
+		open := slices.DeleteFunc(slices.Clone(queues), func(queue string) bool {
+			return w.blocked[queue] >= w.config.Concurrency || slices.Contains(w.withheld, queue)
+		})
 		w.mu.Unlock()
 		wait := longPoll
 		switch {

@@ -38,12 +38,13 @@ func TestTheDueTimeOfAFiringIsInTheZoneOfItsSchedule(t *testing.T) {
 			return 0, nil
 		}, ftqueue.Group("in order")).With(number{})
 		s.worker.Schedule("declared", "CRON_TZ=Europe/Berlin 0 0 1 2 *", job)
+		s.worker.Schedule("declared plain", "0 0 1 2 *", job)
 		s.is(s.client.Schedule(s.ctx, "set", "TZ=asia/tokyo 0 0 1 2 *", job), nil)
 		s.is(s.client.Schedule(s.ctx, "plain", "0 0 1 2 *", job), nil)
 		s.drain()
 		fake.Advance(time.Until(time.Now().UTC().AddDate(1, 0, 0)))
 		s.drain()
 		slices.Sort(times)
-		s.equal(times, []string{"1 February 00:00 Asia/Tokyo", "1 February 00:00 Europe/Berlin", "1 February 00:00 UTC"})
+		s.equal(times, []string{"1 February 00:00 Asia/Tokyo", "1 February 00:00 Europe/Berlin", "1 February 00:00 UTC", "1 February 00:00 UTC"})
 	})
 }

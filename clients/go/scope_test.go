@@ -328,10 +328,10 @@ func TestATaskCanExceedTwentyAttemptsButNotALimitThatWasSet(t *testing.T) {
 		}
 		free, capped := s.deploy(), s.deploy()
 		s.equal(attempts(free), int32(25))
-		s.equal(strings.Contains(free.log.String(), "cap those"), false)
+		s.equal(strings.Contains(free.log.String(), "gets only"), false)
 		s.set(api.SetQueueRequest{MaxAttempts: new(uint32(3))})
 		s.equal(attempts(capped), int32(3))
-		s.has(capped.log.String(), "cap those of a task: raise them")
+		s.has(capped.log.String(), "task 'stubborn' gets only 3 attempts: raise max_attempts")
 	})
 }
 
@@ -341,7 +341,7 @@ func TestAHandlerOfEventsIsToldHowToGetItsAttempts(t *testing.T) {
 		s = s.deploy()
 		s.task("square", square, ftqueue.Topics("order.*"), ftqueue.MaxAttempts(25))
 		s.drain()
-		s.has(s.log.String(), "cap those of a task: raise them")
+		s.has(s.log.String(), "task 'square' gets only 20 attempts: raise max_attempts")
 	})
 }
 

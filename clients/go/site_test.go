@@ -219,6 +219,8 @@ func (s *site) has(text, part string) {
 	}
 }
 
+const day = 24 * time.Hour
+
 var keep = ftqueue.KeepResult(time.Hour)
 
 // square rejects a negative number.

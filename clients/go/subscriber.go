@@ -124,3 +124,8 @@ func inScopes(scopes []string, all bool, call func(scope string) error) (refusal
 	}
 	return refusal
 }
+
+// where returns the elements that match, in a new slice.
+func where[T any](all []T, matches func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(one T) bool { return !matches(one) })
+}

@@ -55,9 +55,9 @@ type Worker struct {
 	handlers map[string]*handler
 	// What config.Logger writes to.
 	logs *logQueue
-	// What it declares, by queue.
-	settings   map[string]settings
-	schedules  map[string][]api.Schedule
+	// What it declares. The settings are by queue.
+	settings   map[string]api.SetQueueRequest
+	schedules  []api.Schedule
 	tracebacks tracebacks
 	// The tasks that were warned of because they wait for a result.
 	waiters sync.Map
@@ -84,7 +84,7 @@ type Worker struct {
 	// By queue, how many held jobs wait for space for their follow-ups.
 	blocked map[string]int
 	// The queues whose declared limits are not in force.
-	withheld map[string]bool
+	withheld []string
 	// The different jobs that have failed in a row, and until when the worker pauses for that.
 	failing []api.JobID
 	rest    time.Time
@@ -102,7 +102,7 @@ func NewWorker(client *Client, config WorkerConfig) *Worker {
 	config.Logger = slog.New(queuedHandler{logs.handler, logs})
 	return &Worker{
 		client: client, config: config, logs: logs, handlers: map[string]*handler{}, blocked: map[string]int{}, changed: make(chan struct{}, 1),
-		settings: map[string]settings{}, schedules: map[string][]api.Schedule{}, withheld: map[string]bool{},
+		settings:   map[string]api.SetQueueRequest{},
 		tracebacks: tracebacks{queues: map[string]*queueTracebacks{}, added: make(chan struct{}, 1)},
 		keeper:     keeper{leases: map[uint64]*lease{}, latest: map[api.JobID]*Job{}},
 		acks:       acks{added: make(chan struct{}, 1)},
@@ -158,7 +158,8 @@ func (w *Worker) run(ctx context.Context, untilEmpty bool) error {
 	if len(w.handlers) == 0 || w.config.Concurrency < 1 {
 		return errors.New("ftqueue: a worker needs a task, and a Concurrency of at least 1")
 	}
-	if err := w.checkName(); err != nil && !w.config.NoDeclare {
+	renewal, err := w.newRenewal()
+	if err != nil {
 		return err
 	}
 	defer w.logs.flush()
@@ -193,15 +194,9 @@ func (w *Worker) run(ctx context.Context, untilEmpty bool) error {
 	helpers.Go(w.watchCancels)
 	helpers.Go(w.sendAcks)
 	flushTracebacks := w.sendTracebacks()
-	keepDeclaring, canNote, err := w.declare()
-	helpers.Go(keepDeclaring)
+	err = w.persist(accepting, renewal.call)
+	helpers.Go(renewal.keep)
 	if queues := w.served(); err == nil {
-		helpers.Go(w.declareTaskRules())
-		if canNote {
-			w.noteRenames(accepting, false)
-			w.tellShared(accepting)
-		}
-		w.warnOfCaps()
 		w.config.Logger.Info("worker started", "name", w.config.Name, "queues", slices.Clone(queues), "concurrency", w.config.Concurrency)
 		err = w.receiveAll(queues, untilEmpty)
 	}
