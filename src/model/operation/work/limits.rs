@@ -102,5 +102,8 @@ pub const MAX_UNANSWERED: usize = 16;
 /// The annotation with which `restore --paused` marks a queue that an override had paused before.
 pub(crate) const PAUSED_BEFORE: &str = "ftqueue-paused-before-restore";
 
+/// The annotation with the settings of a queue that some app declares: their names in the API, with a space between two.
+pub(crate) const DECLARED_SETTINGS: &str = "ftqueue-declared";
+
 /// No job has this id. `export --remove` lists it first, so that the timeline can tell that removal from a purge.
 pub(crate) const EXPORT_MARK: u64 = 0;

@@ -123,11 +123,6 @@ impl<'a> Reservation<'a> {
         self.take(bytes_of(item), true).await
     }
 
-    /// Reserves memory for a response that is complete. Most are short, and need not wait.
-    pub(super) async fn for_message(&mut self, it: &impl prost::Message) -> Result<(), Failure> {
-        self.take(it.encoded_len(), true).await
-    }
-
     /// As [`Self::for_queues`], for a page of ids.
     pub(super) async fn for_ids(&mut self, most: usize) -> Result<Duration, Failure> {
         self.take(most * size_of::<u64>(), false).await.map(|()| self.left())

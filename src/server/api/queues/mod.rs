@@ -242,8 +242,8 @@ impl Queues for QueuesService {
         let call = Call::of(&request);
         let mut reservation = Reservation::of(&request, call.timeout, &self.answers);
         let implies_scopes = self.check_of_jobs(&request).implies_scopes;
-        let response = self.declare_app(call, request.into_inner(), implies_scopes).await?;
-        reservation.for_message(&response).await?;
+        let response =
+            self.declare_app(call, request.into_inner(), implies_scopes, &mut reservation).await?;
         Ok(reservation.respond(response))
     }
 

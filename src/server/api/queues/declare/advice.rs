@@ -4,14 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::app::App;
 use super::cluster::Cluster;
-use super::notes::Notes;
+use super::notes::{Note, Notes};
 use super::releases::overlaps;
 use super::report::{Report, about, quoted};
 use super::values;
 use crate::model::operation::RELEASES;
 use crate::model::operation::work::Schedule;
+use crate::model::operation::work::limits::MAX_SUBSCRIPTIONS;
 use crate::net::proto::notice::Level;
 use crate::server::api::errors::Failure;
+use crate::server::callers::Right;
+
+/// In bytes.
+const MOST_READ: u64 = 16 << 20;
 
 /// A subscription of another app.
 pub(super) struct Neighbour {
@@ -20,22 +25,31 @@ pub(super) struct Neighbour {
     pub(super) pattern: String,
 }
 
-/// The subscriptions of the other apps' running releases, or else of their last.
+/// The subscriptions of the other apps' running releases, or else of their last, in the queues that the caller can know of.
+///
+/// It reads the smallest notes first, and stops after [`MOST_READ`]. So no app can make the calls of the others slow.
 pub(super) async fn neighbours(
     cluster: &Cluster<'_>,
     own: &Notes,
 ) -> Result<Vec<Neighbour>, Failure> {
-    let mut found = BTreeSet::new();
-    for name in own.of_others(cluster).await? {
-        let app = name.strip_prefix(RELEASES).unwrap_or_default().to_owned();
-        let notes = Notes::read(cluster, name).await?;
+    let (mut all, mut found, mut bytes) = (cluster.queues(RELEASES).await?, BTreeSet::new(), 0);
+    all.retain(|it| it.name.to_string() != own.queue);
+    all.sort_by_key(|it| it.bytes);
+    for summary in all {
+        bytes += summary.bytes + 100 * summary.counts.iter().sum::<u64>();
+        if bytes > MOST_READ {
+            break;
+        }
+        let notes = Notes::read(cluster, summary.name.to_string()).await?;
+        let app = notes.queue.strip_prefix(RELEASES).unwrap_or_default();
         let last = notes.stored.values().flatten().max_by_key(|it| it.id);
         let present = notes.workers.iter().chain(last.filter(|_| notes.workers.is_empty()));
         let present = BTreeSet::from_iter(present.map(|it| &it.release));
-        for note in notes.stored.values().flatten().filter(|it| present.contains(&it.release)) {
-            found.extend(
-                note.patterns.iter().map(|it| (app.clone(), note.queue.clone(), it.clone())),
-            );
+        let counts =
+            |it: &&Note| present.contains(&it.release) && cluster.may(Right::Any, &it.queue);
+        for note in notes.stored.values().flatten().filter(counts) {
+            let patterns = note.patterns.iter().take(MAX_SUBSCRIPTIONS.saturating_sub(found.len()));
+            found.extend(patterns.map(|it| (app.to_owned(), note.queue.clone(), it.clone())));
         }
     }
     Ok(found.into_iter().map(|(app, queue, pattern)| Neighbour { app, queue, pattern }).collect())

@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 use futures_util::future::join_all;
 use tonic::{Code, Status};
 
-use crate::core::jobs::queue::{Configured, Queues};
+use crate::core::jobs::queue::{Configured, Pattern, Queues};
 use crate::model::operation::work::filter::Filter;
-use crate::model::operation::work::{Item, JobOp, JobReply};
+use crate::model::operation::work::{Item, JobOp, JobReply, QueueSummary};
 use crate::model::operation::{Command, Executed, IntegerOp, Name, Reply};
 use crate::server::api::errors::Failure;
 use crate::server::api::executor::Call;
@@ -128,6 +128,13 @@ impl<'a> Cluster<'a> {
             found.extend(self.read(read).await?);
         }
         Ok(found)
+    }
+
+    /// The first thousand queues whose names begin like this, whoever may see them.
+    pub(super) async fn queues(&self, start: &str) -> Result<Vec<QueueSummary>, Failure> {
+        let (all, start) = (std::iter::once(Pattern::Prefix("")), start.to_owned());
+        let page = self.read(move |it| it.list_among(all, &start, None, 1_000)).await?;
+        Ok(if let JobReply::Queues(queues, _) = page { queues } else { Vec::new() })
     }
 
     /// The first jobs of a filter: `most`, or up to a page more. A missing queue has none.

@@ -6,10 +6,9 @@ use tonic::Status;
 
 use super::app::App;
 use super::cluster::Cluster;
-use super::notes::Notes;
 use super::renames::Survey;
 use super::report::Report;
-use super::{advice, orphans, store, tasks};
+use super::{advice, names, orphans, store, tasks};
 use crate::model::operation::work::{DECLARED, Schedule};
 use crate::server::callers::Right;
 
@@ -20,7 +19,7 @@ pub(super) async fn store_all(
     prunes: bool,
     report: &mut Report,
 ) -> Result<(), Status> {
-    let notes = Notes::open(cluster, app, Right::Manage).await?.and_then(Result::ok);
+    let notes = names::notes_of(cluster, app, Right::Manage).await?.and_then(Result::ok);
     let queues = Vec::from_iter(app.queues.keys().cloned());
     // The workers that follow would take the new values for the earlier ones.
     if let Some(notes) = &notes {
@@ -28,7 +27,7 @@ pub(super) async fn store_all(
         let before = queues.iter().flat_map(|it| store::values_before(app, notes, it, &actual));
         notes.write(cluster, before.collect()).await?;
     }
-    let mut refused = store::store(cluster, app, &queues).await?;
+    let (mut refused, _) = store::store(cluster, app, &queues).await?;
     if prunes {
         for (queue, present) in cluster.look(queues.clone(), true).await? {
             let own = &app.wanted(&queue).schedules;
@@ -41,13 +40,17 @@ pub(super) async fn store_all(
                 .await?;
         }
         // That can have made room.
-        refused = store::store(cluster, app, &Vec::from_iter(refused.into_keys())).await?;
+        (refused, _) = store::store(cluster, app, &Vec::from_iter(refused.into_keys())).await?;
     }
     if let Some((_, why)) = refused.into_values().next() {
         return Err(why);
     }
-    for request in tasks::changes(cluster, app, true).await? {
-        tasks::store(cluster, request).await?;
+    while let all = tasks::changes(cluster, app, true).await?
+        && !all.is_empty()
+    {
+        for request in all {
+            tasks::store(cluster, request).await?;
+        }
     }
     if let Some(notes) = &notes {
         Survey::new(cluster, app, notes).await?.finish(cluster, (app, notes), true, report).await?;

@@ -7,11 +7,11 @@ use tonic::Status;
 use super::app::{App, Wanted};
 use super::cluster::Cluster;
 use super::deploy::is_declared;
-use super::notes::{self, Note, Notes};
+use super::notes::{self, Note};
 use super::renames::Survey;
 use super::report::{Report, quoted};
 use super::values::{self, Values};
-use super::{advice, store, tasks};
+use super::{advice, names, store, tasks};
 use crate::core::jobs::queue::Configured;
 use crate::model::operation::work::Schedule;
 use crate::net::proto::difference::Kind;
@@ -25,7 +25,7 @@ pub(super) async fn compare(
     app: &App,
     report: &mut Report,
 ) -> Result<(), Status> {
-    let notes = Notes::open(cluster, app, Right::Read).await?.and_then(Result::ok);
+    let notes = names::notes_of(cluster, app, Right::Read).await?.and_then(Result::ok);
     let actual = cluster.look(app.queues.keys().cloned().collect(), true).await?;
     for (queue, wanted) in &app.queues {
         let mut found = Found::new();

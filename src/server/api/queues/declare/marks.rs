@@ -8,24 +8,24 @@ use tonic::{Code, Status};
 use super::cluster::refusal;
 use super::values::{self, DEAD_QUEUE, Values};
 use crate::core::jobs::queue::{Configured, Queues};
+use crate::model::operation::work::limits::DECLARED_SETTINGS;
 use crate::model::operation::work::{JobOp, SettingSet, TextChanges};
 use crate::server::api::errors::Failure;
 use crate::server::api::executor::Call;
 use crate::server::api::queues::QueuesService;
 use crate::server::api::queues::request::Check;
 
-const KEY: &str = "ftqueue-declared";
-
 /// Their names in the API.
 pub(super) fn of(queue: Option<&Configured>) -> BTreeSet<&'static str> {
-    let text = queue.and_then(|it| it.summary.texts.as_ref()?.annotations.get(KEY));
-    text.into_iter().flat_map(|it| it.split(' ')).filter_map(values::long).collect()
+    let text = queue.and_then(|it| it.summary.texts.as_ref()?.annotations.get(DECLARED_SETTINGS));
+    let words = text.into_iter().flat_map(|it| it.split(' '));
+    words.filter_map(SettingSet::named).flat_map(SettingSet::names).collect()
 }
 
 /// The operation that stores them.
 pub(super) fn set(queue: &str, names: &BTreeSet<&str>) -> JobOp {
-    let text = Vec::from_iter(names.iter().map(|it| values::short(it))).join(" ");
-    let annotations = [(KEY.into(), (!text.is_empty()).then(|| text.into()))].into();
+    let text = Vec::from_iter(names.iter().copied()).join(" ");
+    let annotations = [(DECLARED_SETTINGS.into(), (!text.is_empty()).then(|| text.into()))].into();
     let texts = TextChanges { annotations, ..TextChanges::default() };
     JobOp::Set { queue: queue.into(), changes: <_>::default(), texts }
 }

@@ -7,7 +7,7 @@
 //! worker, deploy, drift   a worker's call, a deploy step, a dry run
 //! store, undo, orphans    make a queue as declared, and remove what other releases have left in it
 //! tasks, renames, advice  failure handlers and max attempts; warnings
-//! releases                who owns a queue, and which old subscriptions stay
+//! releases, names         who owns a queue, and which old subscriptions stay; who can use a name
 //! notes, marks, values    what is stored: an app's notes, and which settings of a queue are declared
 //! app, cluster, report    the request, the operations, the response
 //! ```
@@ -18,6 +18,7 @@ mod cluster;
 mod deploy;
 mod drift;
 mod marks;
+mod names;
 mod notes;
 mod orphans;
 mod releases;
@@ -35,6 +36,7 @@ use self::app::App;
 use self::cluster::Cluster;
 use self::report::Report;
 use super::QueuesService;
+use super::memory::Reservation;
 use crate::net::proto::declare_request::Mode;
 use crate::net::proto::{DeclareRequest, DeclareResponse};
 use crate::server::api::executor::Call;
@@ -45,10 +47,13 @@ impl QueuesService {
         mut call: Call,
         mut request: DeclareRequest,
         implies_scopes: bool,
+        reservation: &mut Reservation<'_>,
     ) -> Result<DeclareResponse, Status> {
         call.method = Some("Declare");
         let (mode, renewal) = (request.mode(), std::mem::take(&mut request.renewal));
         let app = App::new(request, &call.viewer(), implies_scopes)?;
+        // It reads pages of notes. This also bounds how many of a caller's calls do so at once.
+        call.timeout = reservation.for_items(1).await?;
         let cluster = Cluster::new(self, call);
         // A release that cannot start must not undo the one that runs.
         app.needed_by(mode).try_for_each(|work| cluster.require(work))?;

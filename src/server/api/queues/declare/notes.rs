@@ -18,30 +18,22 @@ use tonic::{Code, Status};
 
 use super::app::App;
 use super::cluster::{Cluster, refusal};
-use super::report::quoted;
-use crate::core::jobs::queue::{Pattern, Queues};
+use crate::core::jobs::queue::Queues;
 use crate::model::operation::RELEASES;
 use crate::model::operation::work::filter::Filter;
-use crate::model::operation::work::limits::{MAX_DELAY, MAX_IDS, MAX_ITEMS, MAX_TOUCHED};
-use crate::model::operation::work::{
-    Item, JobOp, JobReply, QueueSummary, Released, State, TextChanges, Which,
-};
+use crate::model::operation::work::limits::{MAX_DELAY, MAX_IDS, MAX_ITEMS};
+use crate::model::operation::work::{Item, JobOp, JobReply, Released, State, Which};
 use crate::net::proto::NewItem;
 use crate::server::api::errors::Failure;
 use crate::server::api::queues::request::Check;
 use crate::server::api::queues::scopes::shortened;
 use crate::server::api::queues::times::duration;
-use crate::server::callers::Right;
 
 /// Ready jobs would set off the alert for jobs that wait.
 const DELAY: Duration = Duration::from_hours(365 * 24);
-/// What the notes of one app can have.
-const MOST_NOTES: usize = 50_000;
+/// What the notes of one app can have. Workers of 0.6.0 read no more.
+const MOST_NOTES: u64 = 20_000;
 const MOST_BYTES: u64 = 16 << 20;
-/// How many apps a caller can name without a permission on their notes. Each takes a queue and memory of the name's prefix.
-const MOST_APPS: usize = 10;
-/// The annotation with the name of that caller.
-const CREATOR: &str = "ftqueue-named-by";
 
 /// The fields that its kind lacks are empty.
 #[derive(Clone, Default, Deserialize)]
@@ -82,9 +74,14 @@ pub(super) struct Notes {
     pub(super) deleted: BTreeMap<String, Vec<Note>>,
     /// The notes of other kinds, by key.
     pub(super) others: BTreeMap<String, Json>,
-    exists: bool,
-    is_full: bool,
+    /// How many jobs their queue has, and their bytes. None if it is missing.
+    pub(super) size: Option<(u64, u64)>,
     has_due: bool,
+}
+
+/// The queue with the notes of an app.
+pub(super) fn queue_of(app: &App) -> String {
+    shortened(&format!("{RELEASES}{}", app.name)).to_string()
 }
 
 /// The key of a note.
@@ -104,54 +101,26 @@ pub(super) fn of<'a>(notes: &'a BTreeMap<String, Vec<Note>>, queue: &str) -> &'a
 }
 
 impl Notes {
-    /// The notes of an app, unless it has no name. An inner error says why the caller cannot use them.
-    ///
-    /// A name belongs to the callers that have `right` on one of the app's queues, or on that of its notes.
-    pub(super) async fn open(
-        cluster: &Cluster<'_>,
-        app: &App,
-        right: Right,
-    ) -> Result<Option<Result<Self, String>>, Status> {
-        let queue = shortened(&format!("{RELEASES}{}", app.name)).to_string();
-        let is_granted = cluster.may(right, &queue);
-        if app.name.is_empty() || !is_granted && !app.queues.keys().any(|it| cluster.may(right, it))
-        {
-            return Ok(None);
-        }
-        let notes = Self::read(cluster, queue).await?;
-        let claimed = Vec::from_iter(notes.releases.iter().flat_map(|it| &it.queues));
-        let why = if is_granted {
-            None
-        } else if !claimed.is_empty() && !claimed.iter().any(|it| cluster.may(right, it)) {
-            Some("its name belongs to an app in other queues".to_owned())
-        } else if !notes.exists && right == Right::Manage {
-            notes.create(cluster).await?
-        } else {
-            None
-        };
-        let cure = format!("or give the caller the permission manage on {}", quoted(&notes.queue));
-        Ok(Some(why.map_or(Ok(notes), |why| Err(format!("{why}: choose another name, {cure}")))))
-    }
-
-    /// Those of the first thousand other apps.
-    pub(super) async fn of_others(&self, cluster: &Cluster<'_>) -> Result<Vec<String>, Failure> {
-        let names = all_queues(cluster).await?.into_iter().map(|it| it.name.to_string());
-        Ok(names.filter(|name| *name != self.queue).collect())
-    }
-
     pub(super) async fn read(cluster: &Cluster<'_>, queue: String) -> Result<Self, Failure> {
         let name = queue.clone();
-        let bytes = move |it: &Queues| it.configured(&name, false).map(|it| it.summary.bytes);
-        let bytes = cluster.read(bytes).await?;
-        let mut notes = Self { queue, exists: bytes.is_some(), ..Self::default() };
+        let size = move |it: &Queues| {
+            let summary = it.configured(&name, false)?.summary;
+            Some((summary.counts.iter().sum(), summary.bytes))
+        };
+        let mut notes = Self { size: cluster.read(size).await?, queue, ..Self::default() };
         // A caller with the permission `push` can have put anything there.
-        if bytes.is_some_and(|bytes| bytes <= 2 * MOST_BYTES) {
-            let items = cluster.find(&notes.queue, Filter::default(), MOST_NOTES).await?;
-            notes.is_full = items.len() >= MOST_NOTES;
+        if notes.size.is_some() && notes.has_room(0, 0, 2) {
+            let items =
+                cluster.find(&notes.queue, Filter::default(), 2 * MOST_NOTES as usize).await?;
             items.iter().for_each(|item| notes.add(item));
         }
-        notes.is_full |= bytes.is_some_and(|bytes| bytes > MOST_BYTES);
         Ok(notes)
+    }
+
+    /// Whether it stays within so many times its limits, with further notes and their bytes.
+    fn has_room(&self, notes: usize, bytes: usize, times: u64) -> bool {
+        let (count, size) = self.size.unwrap_or_default();
+        count + notes as u64 <= times * MOST_NOTES && size + bytes as u64 <= times * MOST_BYTES
     }
 
     /// Stores notes. Says why if the cluster takes none now.
@@ -160,8 +129,13 @@ impl Notes {
         cluster: &Cluster<'_>,
         mut notes: Vec<NewItem>,
     ) -> Result<Option<String>, Status> {
-        if self.is_full && !notes.is_empty() {
-            return Ok(Some("it is too large: delete it while no deploy runs".to_owned()));
+        // A running worker must not look gone for that.
+        let new = Vec::from_iter(
+            notes.iter().filter(|new| self.workers.iter().all(|it| it.key != new.key)),
+        );
+        if !new.is_empty() && !self.has_room(new.len(), new.iter().map(|it| it.text.len()).sum(), 1)
+        {
+            return Ok(Some(format!("they would exceed {MOST_NOTES} notes or 16 MiB")));
         }
         while !notes.is_empty() {
             let mut bytes = 0;
@@ -211,32 +185,6 @@ impl Notes {
         Ok(())
     }
 
-    /// Says why if the caller has named too many apps, or there is no room.
-    async fn create(&self, cluster: &Cluster<'_>) -> Result<Option<String>, Status> {
-        let caller = cluster.viewer.name().unwrap_or_default();
-        let count = |all: Vec<QueueSummary>| {
-            let creators = all.iter().filter_map(|it| it.texts.as_ref()?.annotations.get(CREATOR));
-            creators.filter(|it| ***it == *caller).count()
-        };
-        let too_many = Some(format!("this caller has named {MOST_APPS} apps already"));
-        if count(all_queues(cluster).await?) >= MOST_APPS {
-            return Ok(too_many);
-        }
-        let annotations = [(CREATOR.into(), Some(caller.into()))].into();
-        let (queue, texts) = (&*self.queue, TextChanges { annotations, ..<_>::default() });
-        let set = JobOp::Set { queue: queue.into(), changes: <_>::default(), texts };
-        if refusal(cluster.execute_own(set).await, &[Code::ResourceExhausted])?.is_some() {
-            return Ok(Some("the cluster has no room for its notes".to_owned()));
-        }
-        // Calls at the same moment can all have counted too few.
-        if count(all_queues(cluster).await?) > MOST_APPS {
-            let delete = JobOp::Delete { queue: queue.into() };
-            refusal(cluster.execute_own(delete).await, &[Code::NotFound])?;
-            return Ok(too_many);
-        }
-        Ok(None)
-    }
-
     fn add(&mut self, item: &Item) {
         self.has_due |= item.state == State::Ready;
         let key = item.content.options().key.as_deref().unwrap_or_default().to_owned();
@@ -257,13 +205,6 @@ impl Notes {
         };
         list.push(note);
     }
-}
-
-/// The first thousand queues of notes.
-async fn all_queues(cluster: &Cluster<'_>) -> Result<Vec<QueueSummary>, Failure> {
-    let all = std::iter::once(Pattern::Prefix(""));
-    let page = cluster.read(|it| it.list_among(all, RELEASES, None, MAX_TOUCHED as u32)).await?;
-    Ok(if let JobReply::Queues(queues, _) = page { queues } else { Vec::new() })
 }
 
 /// A delay needs the calendar.

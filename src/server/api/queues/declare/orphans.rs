@@ -116,9 +116,15 @@ pub(super) async fn settle(
     let has_more = ids.len() == MAX_TOUCHED;
     let is_last = |it: &&Item| note.fired > 0 && it.content.options().due_time == Some(note.fired);
     if let Some(last) = jobs.iter().find(is_last) {
+        // A new job would repeat the steps that this one has saved.
+        let has_saved = last.flow.as_ref().is_some_and(|it| it.saved.is_some());
+        let successor = app.wanted(&note.queue).schedules.get(&*note.successor);
         if last.state == State::Leased {
             return Ok(false);
-        } else if make_up(cluster, app, note, last).await? {
+        } else if let Some(successor) = successor.filter(|_| !has_saved) {
+            if !make_up(cluster, note, successor).await? {
+                return Ok(false);
+            }
             ids.insert(last.id);
             let (name, id) = (quoted(&note.successor), last.id);
             report.say(Level::Info, format!("schedule {name} of queue {queue} makes up job {id}"));
@@ -149,19 +155,9 @@ pub(super) async fn settle(
     Ok(changed == count && !has_more)
 }
 
-/// Says whether the successor has a job for this one's firing now.
-async fn make_up(
-    cluster: &Cluster<'_>,
-    app: &App,
-    note: &Note,
-    job: &Item,
-) -> Result<bool, Status> {
-    // A new job would repeat the steps that this one has saved.
-    let has_saved = job.flow.as_ref().is_some_and(|it| it.saved.is_some());
-    let successor = app.wanted(&note.queue).schedules.get(&*note.successor);
-    let Some(Schedule { item, name, .. }) = successor.filter(|_| !has_saved) else {
-        return Ok(false);
-    };
+/// Sends the successor's job for the last firing. Says whether that has found room.
+async fn make_up(cluster: &Cluster<'_>, note: &Note, successor: &Schedule) -> Result<bool, Status> {
+    let Schedule { item, name, .. } = successor;
     let (queue, options) =
         (&*note.queue, ItemOptions { due_time: Some(note.fired), ..item.options() });
     // As at a firing, the key that an earlier one has kept must not skip it.

@@ -4,9 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::app::App;
 use super::notes::{self, Note, Notes};
+use crate::server::api::queues::times::now;
 
 /// After this silence a worker counts as gone, in milliseconds.
 const SILENCE: u64 = 60_000;
+/// For how long a call is taken to go on storing after its note, in milliseconds.
+const IN_FLIGHT: u64 = 5_000;
 /// How many releases are remembered that neither run nor have left anything.
 const REMEMBERED: usize = 100;
 
@@ -44,7 +47,7 @@ impl<'a> Releases<'a> {
         self.owners.get(queue) == Some(&&*self.app.release)
     }
 
-    pub(super) fn runs(&self, release: &str) -> bool {
+    fn runs(&self, release: &str) -> bool {
         self.running.contains(release)
     }
 
@@ -74,6 +77,16 @@ impl<'a> Releases<'a> {
             let owner = self.owners.get(&**queue).filter(|_| !self.owns(queue));
             owner.is_some_and(|owner| !self.was_last_in(owner, queue))
         })
+    }
+
+    /// Whether a running release has just written this note. Its operations can still arrive.
+    pub(super) fn is_fresh(&self, note: &Note) -> bool {
+        self.runs(&note.release) && note.time + IN_FLIGHT > now()
+    }
+
+    /// Whether another release has such a note of the queue.
+    pub(super) fn is_contested(&self, queue: &str) -> bool {
+        self.others_in(queue).any(|it| self.is_fresh(it))
     }
 
     /// Whether a worker with other declarations serves the queue.

@@ -160,7 +160,9 @@ impl Survey {
             let end = if end > 0 { end } else { now + key_time(actual.get(&queue)) };
             let why = if end > now {
                 "its kept keys do not count: keep its queue until the keys have expired"
-            } else if !actual.is_empty() && has_keyed_jobs(cluster, &queue, &task.name).await? {
+            } else if [Right::Read, Right::Manage].iter().any(|it| cluster.may(*it, &queue))
+                && has_keyed_jobs(cluster, &queue, &task.name).await?
+            {
                 "sends, cancels and signals by key miss its delayed jobs: keep its queue until those have ended"
             } else {
                 continue;

@@ -39,15 +39,15 @@ pub(super) fn values_before(
     unnoted.map(note).collect()
 }
 
-/// Stores all that fits.
+/// Stores all that fits. Also gives the queues that it has changed.
 pub(super) async fn store(
     cluster: &Cluster<'_>,
     app: &App,
     queues: &[String],
-) -> Result<Refused, Status> {
-    let (mut actual, mut refused) = (cluster.look(queues.to_vec(), true).await?, Refused::new());
-    let targets = Vec::from_iter(queues.iter().filter_map(|it| implied_dead_queue(app, it)));
-    actual.extend(cluster.look(targets.iter().map(|it| (*it).to_owned()).collect(), false).await?);
+) -> Result<(Refused, Vec<String>), Status> {
+    let targets = queues.iter().filter_map(|it| implied_dead_queue(app, it).map(str::to_owned));
+    let mut actual = cluster.look(targets.collect(), false).await?;
+    actual.extend(cluster.look(queues.to_vec(), true).await?);
     let (mut settings, mut rest) = (Vec::new(), Vec::new());
     for queue in queues {
         let present = actual.get(queue);
@@ -67,6 +67,8 @@ pub(super) async fn store(
     }
     // A change of what is there needs no room, so a refusal of a new one must not stand for it.
     rest.sort_by_key(|(queue, work)| !is_there(work, actual.get(*queue)));
+    let (mut refused, mut counts) = (Refused::new(), BTreeMap::<_, usize>::new());
+    settings.iter().chain(&rest).for_each(|(queue, _)| *counts.entry(*queue).or_default() += 1);
     // Limits hold before the first job arrives.
     for all in [settings, rest] {
         for some in all.chunks(AT_ONCE) {
@@ -74,7 +76,8 @@ pub(super) async fn store(
         }
     }
     mark(cluster, app, queues).await?;
-    Ok(refused)
+    counts.retain(|queue, count| refused.get(*queue).is_none_or(|(all, _)| all.len() < *count));
+    Ok((refused, counts.into_keys().cloned().collect()))
 }
 
 /// One refusal stands for the rest of its kind, so that a thousand schedules do not cost a thousand operations in each round.

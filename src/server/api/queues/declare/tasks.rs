@@ -14,6 +14,9 @@ use crate::net::proto::{DeclaredTask, SetQueueRequest};
 use crate::server::api::errors::Failure;
 use crate::server::api::queues::request::Check;
 
+/// Tasks times queues can be millions. A later call finds the rest.
+const MOST_CHANGES: usize = 20_000;
+
 /// The attempts that a queue must store for a task; 0 for none.
 fn attempts(task: &DeclaredTask) -> u32 {
     let is_stored = task.max_attempts > DEFAULT_ATTEMPTS && task.name.len() <= MAX_HANDLED;
@@ -24,7 +27,7 @@ fn has_rule(task: &DeclaredTask) -> bool {
     task.on_failure || attempts(task) > 0
 }
 
-/// What the queues lack. A job of any task can be sent to any queue that the worker serves.
+/// What the first queues lack. A job of any task can be sent to any queue that the worker serves.
 ///
 /// Only with `is_exact` is anything turned off or lowered. A worker can be of an older deploy, and a death without its handler
 /// would be lost for good.
@@ -40,14 +43,21 @@ pub(super) async fn changes(
     let own = app.tasks.values().filter(|it| has_rule(it) || is_exact && !it.only_sent);
     let queues = BTreeSet::from_iter(own.map(|it| &it.queue).chain(&app.serves));
     let actual = cluster.look(queues.iter().map(|it| (*it).clone()).collect(), false).await?;
-    let mut all = Vec::new();
+    let mut by_queue = BTreeMap::<_, Vec<_>>::new();
+    ruled.iter().for_each(|it| by_queue.entry(&it.queue).or_default().push(*it));
+    let (mut all, mut count) = (Vec::new(), 0);
     for queue in queues {
+        if count > MOST_CHANGES {
+            break;
+        }
+        let is_served = app.serves.contains(queue);
+        let wanted = if is_served { Some(&ruled) } else { by_queue.get(queue) };
         let texts = actual.get(queue).and_then(|it| it.summary.texts.clone()).unwrap_or_default();
         let stored = texts.on_failure.iter().chain(texts.task_attempts.keys());
         let stored = stored.filter_map(|it| app.tasks.get(&**it));
         let mut request = SetQueueRequest { queue: queue.clone(), ..<_>::default() };
-        for task in ruled.iter().copied().chain(stored) {
-            if task.queue != *queue && !app.serves.contains(queue) {
+        for task in wanted.into_iter().flatten().copied().chain(stored) {
+            if task.queue != *queue && !is_served {
                 continue;
             }
             let may_lower = is_exact && !task.only_sent;
@@ -60,7 +70,9 @@ pub(super) async fn changes(
                 request.task_attempts.insert(task.name.clone(), attempts(task));
             }
         }
-        all.extend((request.on_failure.len() + request.task_attempts.len() > 0).then_some(request));
+        let changes = request.on_failure.len() + request.task_attempts.len();
+        count += changes;
+        all.extend((changes > 0).then_some(request));
     }
     Ok(all)
 }

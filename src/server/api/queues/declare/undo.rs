@@ -10,7 +10,6 @@ use super::cluster::{Cluster, refusal};
 use super::notes::{self, Note};
 use super::releases::{Releases, covers};
 use super::report::{Report, quoted};
-use super::store::Refused;
 use super::values::{self, DEAD_QUEUE, Values};
 use super::{marks, orphans};
 use crate::core::jobs::queue::Configured;
@@ -28,9 +27,8 @@ pub(super) struct Undo<'a> {
     cluster: &'a Cluster<'a>,
     app: &'a App,
     releases: &'a Releases<'a>,
-    /// The app's subscriptions that have found no room. Those that they replace stay.
-    waiting: BTreeSet<&'a str>,
-    /// They are read when the first subscription would go.
+    /// The app's subscriptions that are not in force. Like the next, they are read when the first subscription would go.
+    waiting: Option<BTreeSet<&'a str>>,
     neighbours: Option<Vec<Neighbour>>,
     /// The ids of the notes that are done.
     pub(super) done: Vec<u64>,
@@ -39,19 +37,29 @@ pub(super) struct Undo<'a> {
 }
 
 impl<'a> Undo<'a> {
-    pub(super) fn new(
-        cluster: &'a Cluster<'a>,
-        app: &'a App,
-        releases: &'a Releases<'a>,
-        refused: &'a Refused,
-    ) -> Self {
-        let pattern = |work: &'a JobOp| match work {
-            JobOp::Subscribe { pattern, .. } => Some(pattern.as_str()),
-            _ => None,
-        };
-        let waiting = refused.values().flat_map(|(all, _)| all).filter_map(pattern).collect();
-        let (neighbours, done) = (None, Vec::new());
+    pub(super) fn new(cluster: &'a Cluster<'a>, app: &'a App, releases: &'a Releases<'a>) -> Self {
+        let (waiting, neighbours, done) = (None, None, Vec::new());
         Self { cluster, app, releases, waiting, neighbours, done, has_removed: false }
+    }
+
+    /// They can lack room, or be left to the workers of another queue. Those that they replace must stay meanwhile.
+    async fn waiting(&mut self) -> Result<&BTreeSet<&'a str>, Status> {
+        if self.waiting.is_none() {
+            let mut all = Vec::from_iter(&self.app.queues);
+            all.retain(|(_, wanted)| !wanted.subscriptions.is_empty());
+            let actual =
+                self.cluster.look(all.iter().map(|it| it.0.clone()).collect(), true).await?;
+            let mut waiting = BTreeSet::new();
+            for (queue, wanted) in all {
+                let has =
+                    |it| actual.get(queue).is_some_and(|all| all.subscriptions.contains_key(it));
+                waiting.extend(
+                    wanted.subscriptions.keys().filter(|it| !has(*it)).map(TopicPattern::as_str),
+                );
+            }
+            self.waiting = Some(waiting);
+        }
+        Ok(self.waiting.get_or_insert_default())
     }
 
     /// Deletes the schedules and subscriptions of a queue that this release lacks. Says whether a subscription stays for now.
@@ -66,7 +74,10 @@ impl<'a> Undo<'a> {
         let lost = BTreeSet::from_iter(patterns.filter(|it| !own.contains(it)));
         let mut staying =
             BTreeSet::from_iter(others.iter().flat_map(|it| self.releases.staying(it)));
-        staying.extend(lost.iter().filter(|it| covers(&self.waiting, it)));
+        if !lost.is_empty() {
+            let waiting = self.waiting().await?;
+            staying.extend(lost.iter().filter(|it| covers(waiting, it)));
+        }
 
         let has_any = !schedules.is_empty() || !lost.is_empty();
         let names = Vec::from_iter(has_any.then(|| queue.to_owned()));
@@ -93,8 +104,7 @@ impl<'a> Undo<'a> {
         }
         // A running release can be storing at this moment, and the next call must undo that too.
         let is_done = |it: &&&Note| {
-            !self.releases.runs(&it.release)
-                && it.patterns.iter().all(|it| !staying.contains(&**it))
+            !self.releases.is_fresh(it) && it.patterns.iter().all(|it| !staying.contains(&**it))
         };
         let done = Vec::from_iter(others.iter().filter(is_done).map(|it| it.id));
         self.done.extend(done);
@@ -142,16 +152,19 @@ impl<'a> Undo<'a> {
         let declared = BTreeSet::from_iter(declared.map(values::short));
         let staying = if self.app.claims.contains(queue) { declared } else { KEEP_KEYS.into() };
         let noted = notes::of(&self.releases.notes.settings, queue).iter();
-        let outdated = Vec::from_iter(noted.filter(|it| !staying.contains(&*it.setting)));
+        let mut outdated = Vec::from_iter(noted.filter(|it| !staying.contains(&*it.setting)));
         if outdated.is_empty() || !self.cluster.may(Right::Manage, queue) {
             return Ok(());
         }
         // A queue that was deleted stays so.
         if let Some(present) = self.cluster.look(vec![queue.to_owned()], false).await?.get(queue) {
             let mut marked = marks::of(Some(present));
-            for note in &outdated {
-                self.restore(note, present, report).await?;
-                marked.retain(|it| values::short(it) != note.setting);
+            for note in outdated.clone() {
+                if self.restore(note, present, report).await? {
+                    marked.retain(|it| values::short(it) != note.setting);
+                } else {
+                    outdated.retain(|it| it.id != note.id);
+                }
             }
             if marked != marks::of(Some(present)) {
                 let unmarked = self.cluster.change_existing(marks::set(queue, &marked)).await;
@@ -162,28 +175,28 @@ impl<'a> Undo<'a> {
         Ok(())
     }
 
-    /// A note that makes no sense changes nothing.
+    /// Says whether the note is done. One that makes no sense changes nothing.
     async fn restore(
         &self,
         note: &Note,
         present: &Configured,
         report: &mut Report,
-    ) -> Result<(), Status> {
-        let Some(name) = values::long(&note.setting) else { return Ok(()) };
-        let Some(work) = self.setting_of(name, note) else { return Ok(()) };
-        let JobOp::Set { changes, texts, .. } = &work else { return Ok(()) };
+    ) -> Result<bool, Status> {
+        let Some(name) = values::long(&note.setting) else { return Ok(true) };
+        let Some(work) = self.setting_of(name, note) else { return Ok(true) };
+        let JobOp::Set { changes, texts, .. } = &work else { return Ok(true) };
         let before = Values::beneath(Some(present));
         let after = before.with(changes, texts);
         if after == before {
-            return Ok(());
+            return Ok(true);
         }
         let (setting, queue) = (values::short(name), quoted(&note.queue));
         let codes = [Code::NotFound, Code::PermissionDenied, Code::ResourceExhausted];
         if let Some(why) = refusal(self.cluster.change_existing(work).await, &codes)? {
             let why = why.message();
             let text = format!("queue {queue} keeps the {setting} of an earlier release: {why}");
-            report.say(Level::Warning, text);
-            return Ok(());
+            report.say_once([&note.queue, name], Level::Warning, text);
+            return Ok(false);
         }
         let value = after.shown(name);
         let text =
@@ -195,7 +208,7 @@ impl<'a> Undo<'a> {
             );
             report.say(Level::Warning, text);
         }
-        Ok(())
+        Ok(true)
     }
 
     fn setting_of(&self, name: &str, note: &Note) -> Option<JobOp> {

@@ -15,7 +15,7 @@ use super::report::{ROUND, Report, about, quoted};
 use super::store::{self, Refused};
 use super::undo::Undo;
 use super::values::Values;
-use super::{advice, orphans, tasks};
+use super::{advice, names, orphans, tasks};
 use crate::model::operation::work::JobOp;
 use crate::net::proto::NewItem;
 use crate::net::proto::notice::Level;
@@ -26,8 +26,6 @@ use crate::server::callers::Right;
 const SOON: Duration = Duration::from_secs(2);
 /// Further workers of a release have no notes, so that a call costs the same with any number of them.
 const MOST_WORKERS: usize = 64;
-/// For how long another release's call can go on storing after its note, in milliseconds.
-const IN_FLIGHT: u64 = 5_000;
 const MOST_NAMED: usize = 10;
 
 pub(super) async fn renew(
@@ -35,19 +33,18 @@ pub(super) async fn renew(
     app: &App,
     report: &mut Report,
 ) -> Result<(), Status> {
-    let (mut notes, mut trouble) = match Notes::open(cluster, app, Right::Manage).await? {
+    let (mut notes, mut trouble) = match names::notes_of(cluster, app, Right::Manage).await? {
         Some(Ok(notes)) => (Some(notes), None),
         Some(Err(why)) => (None, Some(why)),
         None => (None, None),
     };
-    let (last, began) = (report.before.noted.unwrap_or(u64::MAX), now());
+    let began = now();
     if let Some(notes) = &mut notes {
         trouble = notes.write(cluster, signs_of_life(app, notes)).await?;
         *notes = Notes::read(cluster, notes.queue.clone()).await?;
     }
     report.next.noted = if trouble.is_none() { Some(began) } else { report.before.noted };
-    // While the cluster takes no notes, the other workers cannot speak either.
-    let until = if trouble.is_none() { last.min(began) } else { 0 };
+    let until = report.before.noted.map_or(began, |last| last.min(began));
     let releases = notes.as_ref().map(|notes| Releases::new(app, notes, until));
 
     let actual = cluster.look(app.queues.keys().cloned().collect(), false).await?;
@@ -59,13 +56,24 @@ pub(super) async fn renew(
     if let Some(releases) = releases.as_ref().filter(|_| trouble.is_none()) {
         trouble = releases.notes.write(cluster, notes_of(app, releases, &due, &actual)).await?;
     }
-    let mut refused = store::store(cluster, app, &due).await?;
+    let (mut refused, changed) = store::store(cluster, app, &due).await?;
     let mut unsettled = BTreeSet::new();
     if let Some(releases) = releases.as_ref().filter(|_| trouble.is_none()) {
-        unsettled.extend(due.iter().filter(|it| releases.is_early() || is_contested(releases, it)));
-        if clean(cluster, app, releases, (&due, &refused), report).await? {
-            refused = store::store(cluster, app, &Vec::from_iter(refused.into_keys())).await?;
+        unsettled.extend(due.iter().filter(|it| releases.is_early() || releases.is_contested(it)));
+        // A newer release can have stored these queues during this call. A later note makes it do so again.
+        releases
+            .notes
+            .write(cluster, changed.iter().map(|it| note_of_queue(app, it)).collect())
+            .await?;
+        if clean(cluster, app, releases, &due, report).await? {
+            (refused, _) = store::store(cluster, app, &Vec::from_iter(refused.into_keys())).await?;
         }
+    }
+    // Without its own note, a worker cannot tell who is silent, because the cluster may take those of nobody.
+    if let Some(releases) =
+        releases.as_ref().filter(|_| report.next.noted == Some(began) || report.is_start)
+    {
+        releases.notes.remove(cluster, releases.outdated()).await?;
     }
 
     let after = cluster.look(app.queues.keys().cloned().collect(), false).await?;
@@ -91,7 +99,8 @@ pub(super) async fn renew(
 
 /// Lets an older release take over without waiting for this worker's silence.
 pub(super) async fn leave(cluster: &Cluster<'_>, app: &App) -> Result<(), Status> {
-    let Some(Ok(notes)) = Notes::open(cluster, app, Right::Manage).await? else { return Ok(()) };
+    // Only the worker knows the key of its note.
+    let notes = Notes::read(cluster, notes::queue_of(app)).await?;
     let own = notes.workers.iter().filter(|it| it.key == key_of_worker(app));
     notes.remove(cluster, own.map(|it| it.id).collect()).await
 }
@@ -141,11 +150,6 @@ fn due(
     all
 }
 
-/// Whether a running release has just stored the queue too. Its operations can still arrive.
-fn is_contested(releases: &Releases<'_>, queue: &str) -> bool {
-    releases.others_in(queue).any(|it| releases.runs(&it.release) && it.time + IN_FLIGHT > now())
-}
-
 fn notes_of(app: &App, releases: &Releases<'_>, due: &[String], actual: &Actual) -> Vec<NewItem> {
     let unnoted = due.iter().filter(|it| !releases.was_last_in(&app.release, it));
     let settings = due.iter().flat_map(|it| store::values_before(app, releases.notes, it, actual));
@@ -168,10 +172,10 @@ async fn clean(
     cluster: &Cluster<'_>,
     app: &App,
     releases: &Releases<'_>,
-    (due, refused): (&[String], &Refused),
+    due: &[String],
     report: &mut Report,
 ) -> Result<bool, Status> {
-    let mut undo = Undo::new(cluster, app, releases, refused);
+    let mut undo = Undo::new(cluster, app, releases);
     let due = BTreeSet::from_iter(due.iter().map(String::as_str));
     let mut queues = BTreeSet::from_iter(releases.to_clean().chain(due.iter().copied()));
     queues.retain(|_| !releases.is_early());
@@ -179,7 +183,7 @@ async fn clean(
         let (stays, owns) = (undo.lists(queue, report).await?, releases.owns(queue));
         // A deploy step stores settings before its workers start, and an old worker's later calls must leave them.
         if due.contains(queue) || !owns {
-            undo.settings(queue, !is_contested(releases, queue), report).await?;
+            undo.settings(queue, !releases.is_contested(queue), report).await?;
         }
         // The other release's note stays, so only one of this release shows it that its queue was undone.
         if stays && !owns && !releases.was_last_in(&app.release, queue) {
@@ -201,7 +205,7 @@ async fn clean(
             }
         }
     }
-    releases.notes.remove(cluster, [undo.done, releases.outdated()].concat()).await?;
+    releases.notes.remove(cluster, undo.done).await?;
     releases.notes.delay_again(cluster).await?;
     Ok(undo.has_removed)
 }
