@@ -58,6 +58,14 @@ impl QueueUpdate {
         self
     }
 
+    /// For an operator's change: each of its settings that an app declares becomes an override, so that no worker undoes it.
+    /// The declared value ends that override instead.
+    #[must_use]
+    pub fn overriding_declared(mut self) -> Self {
+        self.0.override_declared = true;
+        self
+    }
+
     /// Ends the override with this [name](Overrides::settings), if there is one, before the rest of the update.
     #[must_use]
     pub fn clear_override(mut self, name: impl Into<String>) -> Self {

@@ -70,15 +70,13 @@ async fn each_setting_can_be_overridden_and_is_shown_by_its_flag() {
 }
 
 #[tokio::test]
-async fn a_plain_set_prints_what_it_did_and_points_to_the_override() {
+async fn a_setting_that_no_app_declares_becomes_no_override() {
     let (cluster, _) = start().await;
-    quietly(
-        &cluster,
-        &["set q --create --max-leased 10", "set q --keep-dead 1d", "set q --keep-dead 0s"],
+    quietly(&cluster, &["set q --create --max-leased 10"]);
+    assert_eq!(
+        tells(&cluster, "set q --max-leased 2", 0, &[]),
+        "q: lease 1m, 20 attempts, 2 at a time\n"
     );
-    let out =
-        tells(&cluster, "set q --max-leased 2", 0, &["a starting worker undoes", "--override"]);
-    assert_eq!(out, "q: lease 1m, 20 attempts, 2 at a time\n");
 }
 
 #[tokio::test]

@@ -26,15 +26,15 @@ use crate::model::text::{shown, shown_apart};
 Prints the resulting settings. Without an option, nothing changes, except that the time of --max-idle starts again. A new lease applies to jobs that are received \
 from now on. A new limit of attempts applies to jobs that fail from now on. Lowering a limit removes nothing, except for --max-age.
 
-A starting worker stores the settings that its code declares, and so undoes a plain change. In an incident, add --override. While \
-an override holds, a plain change only sets the value that returns once it is cleared.
+A setting that an app declares becomes an override, which holds until you clear it or set the declared value. While another \
+setting has an override, a plain change only sets the value that returns once it is cleared.
 
 Examples:
   ftqueue set mail
   ftqueue set mail --lease 5m --max-attempts 3
   ftqueue set mail --rate 10/s --max-leased 4 --retry-delay 30s --retry-jitter
   ftqueue set mail --rate 500/day --burst 100
-  ftqueue set mail --max-leased 2 --override
+  ftqueue set mail --max-leased 2
   ftqueue set mail --clear-override max-leased
   ftqueue set mail --dead-queue failed --annotation owner=billing
   ftqueue set new-queue --create --max-attempts 0")]
@@ -134,7 +134,7 @@ pub(crate) async fn set(arguments: SetArguments) -> io::Result<Exit> {
     let update =
         task_attempts.iter().fold(update, |it, (task, most)| it.task_attempts(task, *most));
     let update = if default_attempts { update.default_attempts() } else { update };
-    let (changed, update) = (update.settings(), overrides.apply(update));
+    let (mut changed, update) = (update.settings(), overrides.apply(update));
     if overrides.is_override && changed.is_empty() {
         tell("--override needs a setting, as in --max-leased 2 --override");
         return Ok(Exit::Usage);
@@ -164,10 +164,8 @@ pub(crate) async fn set(arguments: SetArguments) -> io::Result<Exit> {
             if let Some(note) = policy.note_on_groups(&queue.policy()) {
                 caller.hint(&format!("note: {note}"));
             }
-            let is_hidden = !overrides.is_override && overrides::warn_if_hidden(&queue, &changed);
-            if !is_hidden && !create && overrides.can_be_undone(&changed) {
-                caller.hint("note: a starting worker undoes this if its code declares that limit; with --override, it holds until you clear it");
-            }
+            changed.retain(|it| !overrides.is_override && !overrides::is_declared(&queue, it));
+            overrides::warn_if_hidden(&queue, &changed);
             Ok(exit)
         }
         Err(error) => {

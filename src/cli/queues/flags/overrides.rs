@@ -11,18 +11,8 @@ use crate::cli::output::paste::quoted_visibly;
 use crate::cli::queues::common::caller::Caller;
 use crate::cli::queues::common::output::{named, tell};
 use crate::client::{CallError, Client, Policy, QueueInfo, QueueUpdate};
+use crate::model::operation::work::limits::DECLARED_SETTINGS;
 use crate::model::text::shown;
-
-/// The limits that operators change in an incident, and that workers can declare.
-const LIMITS: [&str; 7] = [
-    "max_attempts",
-    "max_items",
-    "max_bytes",
-    "max_leased",
-    "max_leased_per_group",
-    "rate",
-    "rate_per_group",
-];
 
 /// A queue's settings, with or without its overrides.
 struct Values<'a> {
@@ -95,7 +85,7 @@ fn setting(text: &str) -> Result<String, String> {
 /// The flags for overrides.
 #[derive(Args, Debug)]
 pub(crate) struct OverrideArguments {
-    /// Make these settings overrides: they hold until they are cleared, whatever a starting worker declares
+    /// Make these settings overrides, also those that no app declares yet
     #[arg(
         long = "override",
         conflicts_with_all = ["on_failure", "no_on_failure", "task_attempts", "annotations", "remove_annotations"]
@@ -117,12 +107,14 @@ impl OverrideArguments {
         let update = self.clear_override.iter().fold(update, QueueUpdate::clear_override);
         if self.clear_overrides { update.clear_overrides() } else { update }
             .overriding(self.is_override)
+            .overriding_declared()
     }
+}
 
-    /// Whether a starting worker can undo a limit that an operator has changed by these flags and settings.
-    pub(crate) fn can_be_undone(&self, changed: &[&str]) -> bool {
-        !self.is_override && changed.iter().any(|name| LIMITS.contains(name))
-    }
+/// Whether an app declares this setting, so that `set` overrides it.
+pub(crate) fn is_declared(queue: &QueueInfo, setting: &str) -> bool {
+    let words = queue.annotations().get(DECLARED_SETTINGS);
+    words.is_some_and(|it| it.split(' ').any(|name| name == setting))
 }
 
 /// A line for each override, with the value that returns when it is cleared.
