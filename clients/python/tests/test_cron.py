@@ -10,7 +10,6 @@ import pytest
 from cronsim import CronSim, CronSimError
 
 import ftqueue
-from ftqueue._tasks.cron import check_cron
 
 pytestmark = pytest.mark.ftqueue(replicas=1)
 
@@ -49,15 +48,11 @@ def test_the_next_time_of_any_expression(client):
         cron = " ".join([field(pick, 0, 59), field(pick, 0, 23), *days])
         began = datetime.now(UTC)
         try:
-            stored = client.set_schedule("q", str(number), cron)
-            found = [stored.next_time]
+            found = [client.set_schedule("q", str(number), cron).next_time]
         except ftqueue.Error as error:
             assert "never occurs" in str(error), cron
             found = []
         check(cron, began, found)
-        if found:
-            # `--declare --check` must not take the stored spelling for drift.
-            assert check_cron(stored.cron) == check_cron(cron), cron
 
 
 def test_the_three_times_that_the_command_prints(cluster):
@@ -69,22 +64,19 @@ def test_the_three_times_that_the_command_prints(cluster):
         check(cron, began, [datetime.fromtimestamp(time / 1000, UTC) for time in printed])
 
 
-def test_a_declaration_refuses_the_same_expressions_as_the_cluster(client):
-    entries = "* ? 0 1 7 8 13 24 31 60 L 5L mon FRI#L 1#6 feb x 5-1 1-5 SAT-SUN SUN-MON */0 */7 */61 2/3 1W 1,2"
-    crons = ["@daily", "@Weekly ", "@often", "every hour", "", "* * * *", "0 * * * * *", "TZ=UTC @daily"]
-    crons += ["CRON_TZ=Asia/Tokyo 0 3 * * *", "0 0 30 2 *", "0 0 30 2 MON", "0 0 29,30 2 *", "0 0 31 4,6 */2"]
-    intervals = (
-        "10s 1h30m 30m1h 1s1s 90m 0s 1.5s 500ms 10 1d 8784h 8785h -1s 300d 367d 1w2d 1.5h 2days 1M 1H 1year 1x 2000ms"
-    )
-    crons += ["@every", "TZ=Asia/Tokyo @every 1s", *(f"@every {each}" for each in intervals.split())]
-    crons += ["* " * place + entry + " *" * (4 - place) for entry in entries.split() for place in range(5)]
+def test_the_stored_spelling_of_a_declared_cron_is_no_drift(client):
+    app = ftqueue.App(name="shop")
+    for cron in ["@Weekly ", "CRON_TZ=Asia/Tokyo 0 3 * * sat-sun", "@every 90m", "0 0 ? feb FRI#L"]:
+        app.task(lambda job: None, name=cron, cron=cron)
+    app.declare()
+    assert (len(client.list_schedules("default")), app._differences()) == (4, [])
 
-    def accepts(error, call, *arguments):
-        try:
-            call(*arguments)
-        except error:
-            return False
-        return True
 
-    here = {cron for cron in crons if accepts(ValueError, check_cron, cron)}
-    assert here == {cron for cron in crons if accepts(ftqueue.InvalidRequest, client.set_schedule, "q", "s", cron)}
+def test_a_malformed_cron_is_refused_by_its_name_before_anything_is_stored(client):
+    app = ftqueue.App(name="shop")
+    app.task(lambda job: None, name="right", cron="@daily")
+    app.task(lambda job: None, name="wrong", cron="0 0 30 2 *")
+    for start in (app.declare, app.run):
+        with pytest.raises(ftqueue.InvalidRequest, match=r"never occurs.*schedule wrong"):
+            start()
+    assert list(client.list_queues()) == []

@@ -2,17 +2,18 @@
 
 import asyncio
 import contextlib
-import hashlib
+import subprocess
 import threading
 from datetime import date, timedelta
 
 import pytest
-from support import TIMEOUT, Refusal, counts, until
-from test_flows_faults import proxy
+from support import TIMEOUT, counts, until
 
 import ftqueue
+from ftqueue._plain import pb
 from ftqueue._plain.steps import run
-from ftqueue._tasks import misfit, missing, register, release
+from ftqueue._tasks import misfit
+from ftqueue._tasks.declarer import Declarer
 
 pytestmark = pytest.mark.ftqueue(replicas=1)
 REGISTER = "ftqueue.releases.shop"
@@ -59,20 +60,24 @@ def working(app):
 class Worker:
     """Only a worker's part in deploys, so that the test decides the order of all rounds."""
 
-    def __init__(self, app, queues=None):
-        self._session, self.missing = app.client._session, missing.Missing(app.client._session)
-        self.part = release.Release(self._session, app._declared, queues or app._queues(), self.missing, app._queues())
-        run(self.part.begin())
+    def __init__(self, app, queues=None, client=None):
+        self._session = (client or app.client)._session
+        self.part = Declarer(self._session, app._declared.request(app.tasks, queues or app._queues()), stores=True)
+        self.round()
 
     def round(self):
-        run(self.part._apply(run(self.part._announce())))
+        run(self.part.renew())
 
     def leave(self):
         run(self.part.leave(self._session))
 
 
-def test_running_workers_follow_a_deploy_and_its_rollback(client, monkeypatch):
-    monkeypatch.setattr(release, "ROUND", 0.2)
+def command(cluster, *words):
+    done = subprocess.run([cluster.program, *words, "--timeout=30s"], capture_output=True, text=True, check=True)
+    return done.stdout + done.stderr
+
+
+def test_running_workers_follow_a_deploy_and_its_rollback(client):
     with working(old()):
         until(lambda: client.list_queues("default") and state(client) == OLD)
         with working(new()):
@@ -124,6 +129,44 @@ def test_a_renamed_topic_stays_subscribed_while_old_workers_run(client, before, 
     assert {it.pattern for it in client.list_subscriptions()} == {*after}
 
 
+def test_a_moved_subscriber_stays_until_the_workers_of_its_new_queue_have_subscribed(cluster, client):
+    def release(queue):
+        app = ftqueue.App(name="shop")
+        app.queue("a")
+        app.task(lambda job: None, name="notify", queue=queue, topics="paid")
+        return app
+
+    client.set_queue("team.other")
+    command(cluster, "quota", "team", "--queues=1")
+    before = Worker(release("a"))
+    of_old_queue, of_new_queue = (Worker(release("team.b"), queues) for queues in (["a", "c"], ["team.b"]))
+    before.leave()
+    for worker in (of_old_queue, of_new_queue):
+        worker.round()
+    assert [it.queue for it in client.list_subscriptions()] == ["a"]
+    command(cluster, "quota", "team", "--queues=9")
+    of_new_queue.round()
+    assert [it.queue for it in client.list_subscriptions()] == ["team.b"]
+
+
+def test_what_an_operator_adds_again_stays_although_an_old_worker_runs(ftqueue_fake):
+    client = old().client
+    Worker(old())
+    ahead = Worker(new())
+    ftqueue_fake.advance(10)
+    ahead.round()
+    client.set_schedule("default", "report", "0 0 29 2 *")
+    ahead.round()
+    assert state(client)[0] == ["daily", "report", "sweep"]
+
+
+def test_very_many_handlers_in_very_many_queues_are_refused_at_once(client):
+    tasks = [pb.DeclaredTask(name=f"t{number}", queue="q", on_failure=True) for number in range(9_000)]
+    request = pb.DeclareRequest(mode="MODE_STORE", tasks=tasks, serves=[f"q{number}" for number in range(9_000)])
+    with pytest.raises(ftqueue.InvalidRequest, match="may have up to 200"):
+        run(client._session.call("Declare", request))
+
+
 def test_a_release_holds_until_its_last_worker_is_gone(client):
     Worker(old()).leave()
     first, second = Worker(new()), Worker(new())
@@ -138,28 +181,64 @@ def test_a_release_holds_until_its_last_worker_is_gone(client):
     assert state(client) == NEW
 
 
-def test_killed_workers_count_as_gone_but_an_outage_kills_none(client, monkeypatch):
-    back = Worker(old())
+def test_killed_workers_count_as_gone_but_an_outage_kills_none(ftqueue_fake):
+    back, client = Worker(old()), old().client
     Worker(new())
-    monkeypatch.setattr(release, "SILENCE", timedelta(0))
-    # However long both were silent, the newer one has spoken since this one's last round.
-    back.round()
-    assert state(client) == NEW
-    back.round()
+    for silence, expected in [(0, NEW), (60, NEW), (3_600, NEW), (0, OLD)]:
+        # However long both were silent, the newer one had spoken a minute before this one's last round.
+        ftqueue_fake.advance(silence)
+        back.round()
+        assert state(client) == expected
+
+
+def test_a_worker_that_was_only_silent_takes_over_again(ftqueue_fake):
+    ahead, client = (Worker(old()).leave(), Worker(new()))[1], old().client
+    ftqueue_fake.advance(61)
+    Worker(old())
     assert state(client) == OLD
+    ahead.round()
+    assert state(client) == NEW
 
 
-def test_an_old_worker_that_wins_a_race_is_corrected(client):
+def test_an_old_worker_that_wins_a_race_is_corrected(ftqueue_fake):
+    client = old().client
     Worker(old())
     ahead = Worker(new())
     # The calls of an old worker that decided to store just before.
     old().declare()
+    ftqueue_fake.advance(10)
     ahead.round()
     assert state(client) == NEW
     # After that, rounds change nothing.
     client.set_queue("default", lease=7, max_attempts=7)
     ahead.round()
     assert state(client)[1:3] == (7, 7)
+
+
+def test_a_round_orders_two_operations_however_much_is_declared(client):
+    app = new()
+    for number in range(300):
+        app.tasks["daily"].schedule("0 0 29 2 *", name=str(number))
+    worker = Worker(app)
+    assert len(client.list_schedules("default")) == 301
+
+    def sequence():
+        return run(client._session.call("GetQueue", pb.GetQueueRequest(queue="default"))).sequence
+
+    before = sequence()
+    worker.round()
+    assert sequence() - before == 3
+
+
+def test_more_workers_than_notes_keep_their_release_running(client):
+    back, workers = Worker(old()), [Worker(new()) for _ in range(66)]
+    assert sum(it.key.startswith("worker/") for it in client.list_items(REGISTER, limit=None)) == 65
+    workers[0].leave()
+    workers[-1].round()
+    for worker in workers[1:-1]:
+        worker.leave()
+    back.round()
+    assert state(client) == NEW
 
 
 def test_the_jobs_of_a_renamed_cron_task_do_not_hold_up_its_group(client):
@@ -274,43 +353,49 @@ def test_other_apps_keep_their_schedules(client):
     assert state(client)[0] == ["bill", "report", "crawl"]
 
 
-def test_the_register_stays_small_and_quiet(client, monkeypatch):
-    monkeypatch.setattr(release, "_REMEMBERED", 2)
-    monkeypatch.setattr(register, "_DELAY", None)
+def test_the_notes_stay_few_and_quiet(ftqueue_fake):
+    client = old().client
     for body in ("[", "[]", '{"release": "x", "queues": [[]]}'):
         client.send(REGISTER, body, key=f"release/{body}")
     client.send(REGISTER, '{"queue": "default", "setting": "lease", "value": {}}', key="setting/lease/default")
-    for attempts in range(1, 7):
+    for attempts in range(1, 107):
         app = new()
         app.queue("default", max_attempts=attempts)
         last = Worker(app)
         last.leave()
+    ftqueue_fake.advance(timedelta(days=366))
     last.round()
-    keys = [item.key for item in client.list_items(REGISTER)][3:]
-    assert sum(key.startswith("release/") for key in keys) == 3
+    last.round()
+    keys = [item.key for item in client.list_items(REGISTER, limit=None)][3:]
+    assert sum(key.startswith("release/") for key in keys) == 101
     assert counts(client, REGISTER)[:2] == (0, 0)
 
 
-@pytest.mark.ftqueue(replicas=1, secure=True)
-def test_with_few_rights_a_worker_still_declares_and_never_repeats_a_refused_job(cluster, client, caplog):
-    token = (cluster.folder / "certs/admin.token").read_text().strip()[:-8] + "0" * 8
-    with (cluster.folder / "certs/callers.toml").open("a") as callers:
-        digest = hashlib.sha256(token.encode()).hexdigest()
-        rights = 'read = ["*"]\npush = ["default", "ftqueue.*"]\nwork = ["default"]\nmanage = ["default"]'
-        callers.write(f'\n[callers.shop]\ntokens = ["sha256:{digest}"]\n{rights}\n')
-    cluster.kill(0)
-    cluster.start(0)
-    app = old()
-    forbidden = app.task(lambda job: None, name="forbidden", queue="other")
-    app.task(lambda job: job.then(forbidden), name="first").send()
-    with ftqueue.testing.redirect_apps(cluster.client(token=token, token_file=None)):
-        app.run(queues=["default"], until_empty=True)
-    assert state(client) == OLD
-    assert [queue.name for queue in client.list_queues()] == ["default"]
-    assert "a deploy can leave old schedules and settings behind" in caplog.text
-    [item] = client.list_items("default")
-    assert (item.state, item.attempts, "RIGHT_MISSING" in item.last_error) == ("dead", 1, True)
-    assert "Give the worker that permission, and then retry the job" in item.last_error
+def test_an_operators_change_of_a_declared_setting_is_an_override(cluster, client):
+    app = ftqueue.App()
+    app.queue("default", max_leased=8, dead_queue="letters")
+    app.task(lambda job: None, name="report")
+    app.declare()
+
+    def after_a_start():
+        Worker(app)
+        queue = client.get_queue("default")
+        overridden = sorted(queue.overrides.settings) if queue.overrides else []
+        return queue.policy.max_leased, queue.policy.max_items, queue.policy.dead_queue, overridden
+
+    assert "hides" not in command(cluster, "set", "default", "--max-leased=1", "--max-items=5", "--dead-queue=other")
+    assert after_a_start() == (1, 5, "other", ["dead_queue", "max_leased"])
+    command(cluster, "set", "default", "--clear-overrides", "--max-leased=2")
+    assert after_a_start() == (2, 5, "letters", ["max_leased"])
+    command(cluster, "set", "default", "--max-leased=8")
+    assert after_a_start() == (8, 5, "letters", [])
+
+
+def test_a_setting_that_the_code_has_lost_is_an_operators_again(cluster, client):
+    Worker(new()).leave()
+    Worker(old())
+    command(cluster, "set", "default", "--max-items=5", "--lease=5s")
+    assert list(client.get_queue("default").overrides.settings) == ["lease_duration"]
 
 
 def test_what_only_a_new_worker_can_run_waits_for_it(cluster, client, monkeypatch):
@@ -344,54 +429,52 @@ def test_what_only_a_new_worker_can_run_waits_for_it(cluster, client, monkeypatc
     assert counts(client, "default") == (0, 0, 0, 1)
 
 
-def without_room(cluster, refused):
-    """A proxy that refuses the settings of these queues, and the schedules with these names."""
-    # It cannot pass on that a queue is missing.
-    cluster.client(timeout=TIMEOUT).set_queue(REGISTER)
-
-    def call(request, send):
-        if (request.schedule.name if hasattr(request, "schedule") else request.queue) in refused:
-            raise Refusal("RESOURCE_EXHAUSTED", "QUEUES_FULL", "no room", sequence="1")
-        return send(request)
-
-    return proxy(cluster, SetQueue=call, SetSchedule=call)
-
-
-def test_only_a_queue_whose_limits_find_no_room_waits(cluster, client, caplog, monkeypatch):
-    monkeypatch.setattr(release, "ROUND", 0.2)
-    caplog.set_level("INFO")
-    app, rates, refused = ftqueue.App(name="shop"), {}, {"limited", "plain", "refused"}
-    app.queue("limited", max_per_hour=36_000)
+def limited_app(rates, client):
+    app = ftqueue.App(name="shop")
+    app.queue("team.limited", max_per_hour=36_000)
     app.queue("plain", lease=30)
 
     def note(job):
         rates[job.item.queue] = client.get_queue(job.item.queue).policy.max_per_hour
 
-    for queue in ("limited", "plain"):
-        app.task(note, name=queue, queue=queue).send()
-    for schedule in ("refused", "stored"):
+    for queue in ("team.limited", "plain"):
+        app.task(note, name=queue, queue=queue)
+    for schedule in ("first", "second"):
         app.task(note, name=schedule, queue="plain", cron="0 3 29 2 *")
-    with without_room(cluster, refused):
-        with pytest.raises(ftqueue.Full):
-            app.declare()
-        with working(app):
-            until(lambda: rates)
-            assert [it.name for it in client.list_schedules("plain")] == ["stored"]
-            refused.clear()
-            until(lambda: len(rates) == 2 and caplog.text.count("now in force") == 3)
-    assert (rates, len(list(client.list_schedules("plain")))) == ({"limited": 36_000, "plain": 0}, 2)
-    [warning] = [record.getMessage() for record in caplog.records if record.levelname == "WARNING"]
-    assert "schedule 'refused' of queue 'plain': no room" in warning and "takes no jobs of 'limited'" in warning
+    return app
+
+
+def test_only_a_queue_whose_limits_find_no_room_waits(cluster, client, caplog):
+    caplog.set_level("INFO")
+    app = limited_app(rates := {}, client)
+    client.set_queue("team.other")
+    command(cluster, "quota", "team", "--queues=1")
+    command(cluster, "quota", "plain", "--schedules=1")
+    with pytest.raises(ftqueue.Full):
+        app.declare()
+    assert Worker(app).part.held == {"team.limited"}
+    caplog.clear()
+    app.tasks["plain"].send()
+    with working(app):
+        until(lambda: rates)
+        assert len(client.list_schedules("plain")) == 1
+        command(cluster, "quota", "team", "--queues=9")
+        command(cluster, "quota", "plain", "--schedules=9")
+        app.tasks["team.limited"].send()
+        until(lambda: len(rates) == 2 and caplog.text.count("now in force") == 2)
+    assert (rates, len(client.list_schedules("plain"))) == ({"team.limited": 36_000, "plain": 0}, 2)
+    plain, limited = [record.getMessage() for record in caplog.records if record.levelname == "WARNING"]
+    assert "schedule 'second' of queue 'plain': " in plain and "takes no jobs of 'team.limited'" in limited
 
 
 def test_a_refused_schedule_is_not_stored_once_a_newer_release_runs(cluster, client):
-    with without_room(cluster, refused := {"report"}):
-        first = Worker(old())
-        Worker(new())
-        refused.clear()
-        first.round()
-        run(first.missing.retry())
-    assert state(client) == NEW
+    client.set_schedule("default", "operator", "0 0 29 2 *")
+    command(cluster, "quota", "default", "--schedules=1")
+    first = Worker(old())
+    command(cluster, "quota", "default", "--schedules=9")
+    Worker(new())
+    first.round()
+    assert state(client) == (["daily", "operator", "sweep"], *NEW[1:])
 
 
 def test_apps_without_a_name_undo_nothing_and_keep_no_notes(client):

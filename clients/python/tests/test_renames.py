@@ -1,36 +1,31 @@
 """A deploy that renames, moves or removes a task."""
 
 import json
-import time
-from types import SimpleNamespace
 
 import pytest
+from test_deploys import Worker
 from test_pitfalls import command
 
 import ftqueue
 from ftqueue._plain import pb
 from ftqueue._plain.steps import run
-from ftqueue._tasks import renames
 
 DAY = 86_400
 
 
 @pytest.fixture
-def skip(monkeypatch):
-    """Moves the clock that the notes go by."""
-    ahead = []
-    monkeypatch.setattr(renames, "time", SimpleNamespace(time=lambda: time.time() + sum(ahead)))
-    return ahead.append
+def skip(ftqueue_fake):
+    return ftqueue_fake.advance
 
 
 @pytest.fixture
-def start(shared, caplog):
-    """Runs a worker. Returns the names that its warnings tell to keep."""
+def start(ftqueue_fake, caplog):
+    """Starts and stops a worker. Returns the tasks that its warnings call lost."""
 
     def start(app):
         caplog.clear()
-        app.run(until_empty=True)
-        return [line.split("@app.task(name='")[1].split("'")[0] for line in caplog.messages if "has lost" in line]
+        Worker(app).leave()
+        return [line.split("has lost the task '")[1].split("'")[0] for line in caplog.messages if "has lost" in line]
 
     return start
 
@@ -56,7 +51,7 @@ def test_workers_warn_of_a_rename_while_its_keys_are_kept(start, skip, setting):
 
 def test_the_rollback_of_a_rename_warns_while_keys_are_kept(start, skip):
     assert [start(shop(task)) for task in ("bill", "invoice")] == [[], ["bill"]]
-    assert ["name='invoice'" in it.text for it in shop("bill")._differences()] == [True]
+    assert ["task 'invoice'" in it.text for it in shop("bill")._differences()] == [True]
     assert start(shop("bill")) == ["invoice"]
     skip(29 * DAY)
     assert start(shop("bill")) == ["invoice"]
@@ -73,7 +68,7 @@ def test_a_task_that_leaves_its_kept_keys_gets_a_warning(start, skip, caplog):
 
     def left(queue):
         """The queues that the check warns of. A worker must name the same."""
-        checked = [it.queue for it in billing(queue)._differences() if it.is_drift and "keep its queue" in it.text]
+        checked = [it.queue for it in billing(queue)._differences() if it.drift and "keep its queue" in it.text]
         start(billing(queue))
         assert [line.split("'")[1] for line in caplog.messages if "keep its queue" in line] == checked
         return checked
@@ -86,13 +81,17 @@ def test_a_task_that_leaves_its_kept_keys_gets_a_warning(start, skip, caplog):
     app = billing("bills")
     app.declare()
     assert left("bills") == []
-    # All libraries have this form.
+    # The libraries of 0.6.0 read this form.
     assert json.loads(app.client.get_item("ftqueue.releases.shop", key="moves/tasks").body) == {"bill": {"bills": 0}}
 
 
 @pytest.mark.parametrize("setting", ["keep_keys", "key_window"])
-def test_a_rollback_frees_keys_only_in_a_queue_that_it_uses(start, caplog, setting):
+def test_a_rollback_frees_keys_only_in_a_queue_that_it_uses(shared, caplog, setting):
     billed = []
+
+    def start(app):
+        caplog.clear()
+        app.run(until_empty=True)
 
     def bill(**settings):
         app = shop("ping", settings={})
@@ -138,7 +137,7 @@ def test_the_check_fails_until_the_rename_is_declared(shared, tmp_path):
     checked = declare("invoice", "--check")
     assert checked.returncode == 1
     assert "drift: queue 'default': the app has lost the task 'bill'" in checked.stdout
-    assert "@app.task(name='bill')" in declare("invoice").stderr
+    assert "has lost the task 'bill'" in declare("invoice").stderr
     assert declare("invoice", "--check").stdout == "no drift\n"
 
 
@@ -146,7 +145,7 @@ def test_the_check_changes_nothing_and_a_declaration_ends_the_warning(start):
     start(shop("bill"))
     app = shop("invoice")
     for _ in range(2):
-        assert [(it.is_drift, "name='bill'" in it.text) for it in app._differences()] == [(True, True)]
+        assert [(it.drift, "task 'bill'" in it.text) for it in app._differences()] == [(True, True)]
     assert start(app) == ["bill"]
     app.declare()
     assert (app._differences(), start(app)) == ([], [])
@@ -173,7 +172,7 @@ def test_the_rules_of_a_removed_task_go_after_a_day_unless_it_has_jobs(start, sk
     app.client.remove_items("default", ids=[job])
     deploy("bill")
     assert rules() == [["bill"] * 2] * 2
-    # All libraries have this form.
+    # The libraries of 0.6.0 read this form.
     note = app.client.get_item("ftqueue.releases.shop", key="tasks/default")
     assert json.loads(note.body) == {"tasks": ["bill"], "gone": {}}
 

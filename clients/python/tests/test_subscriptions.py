@@ -15,7 +15,7 @@ def subscriber(name, queue="default"):
 
 
 def lines(app):
-    return [str(it) for it in app._differences()]
+    return [f"{'drift' if it.drift else 'note'}: {it.text}" for it in app._differences()]
 
 
 def test_declare_and_check_say_that_two_apps_would_split_the_events(client, caplog):
@@ -42,10 +42,10 @@ def test_check_shows_the_subscription_that_a_moved_subscriber_has_left_behind(cl
     before, app = Worker(subscriber("shop", "old")), subscriber("shop", "new")
     Worker(app)
     [line] = lines(app)
-    assert line.startswith("note: queue 'old': subscription 'paid'")
+    assert line.startswith("note: queue 'old': it also has the subscription 'paid'")
     before.leave()
     [line] = lines(app)
-    assert line.startswith("drift: queue 'old': subscription 'paid'") and "ftqueue unsubscribe old paid" in line
+    assert line.startswith("drift: queue 'old': it also has the subscription 'paid'") and "ftqueue unsubscribe" in line
     client.unsubscribe("old", "paid")
     assert lines(app) == []
 

@@ -240,7 +240,7 @@ def test_a_worker_acks_no_job_of_another_language(shared, work, left):
     order.send()
     app.run(until_empty=True)
     assert (counts(client, "default"), counts(client, "pdf")) == ((0, 0, 0, 0), (left, 0, 0, 0))
-    assert not [it for it in app._differences() if it.is_drift]
+    assert not [it for it in app._differences() if it.drift]
 
 
 def test_a_worker_gives_back_the_jobs_of_another_language_in_its_own_queue(shared):

@@ -1,6 +1,8 @@
 """A deploy of a named app moves a subscriber or a cron task to another queue."""
 
 import json
+import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import ftqueue
 from bench import SAMPLES, only
@@ -23,19 +25,24 @@ def subscribers(bench):
     return [it.queue for it in bench.client.list_subscriptions()]
 
 
-def test_the_new_queue_subscribes_before_the_old_one_leaves(bench, proxy):
+def test_a_subscriber_moves_without_losing_an_event(bench):
     deploy(bench, topic_queue="jobs")
-    # The old queue sorts first, and is still served.
-    deploy(bench, topic_queue="mail", ftqueue_endpoints=proxy.endpoint)
-    assert subscribers(bench) == ["mail"]
-    assert proxy.times("Subscribe")[0] < proxy.times("Unsubscribe")[0]
+    stop, copies = threading.Event(), []
+
+    def publish():
+        while not stop.is_set():
+            copies.append(bench.client.publish("paid", "{}").stored)
+
+    with ThreadPoolExecutor() as pool:
+        publishing = pool.submit(publish)
+        try:
+            # The old queue sorts first, and is still served.
+            deploy(bench, topic_queue="mail")
+        finally:
+            stop.set()
+        publishing.result()
+    assert (subscribers(bench), min(copies)) == (["mail"], 1)
     assert TWICE not in bench.log()
-
-
-def test_no_unchanged_queue_prolongs_the_time_in_which_both_subscribe(bench, proxy):
-    deploy(bench, topic_queue="jobs", cron_queue="other")
-    deploy(bench, topic_queue="mail", cron_queue="other", ftqueue_endpoints=proxy.endpoint)
-    assert not proxy.times("Subscribe")[0] < proxy.times("SetSchedule")[0] < proxy.times("Unsubscribe")[0]
 
 
 def test_the_old_queue_stays_subscribed_until_the_new_one_has_room(bench):

@@ -9,7 +9,7 @@ from typing import Any, Self, TypedDict, Unpack
 from .._plain import clock, convert, pb
 from .._plain.replicas import Replicas
 from .._plain.steps import run, run_async
-from .._tasks import register, results
+from .._tasks import declarer, results
 from .._tasks.app import App, redirect_apps
 from .._tasks.events import matches
 from .._tasks.task import Task
@@ -89,7 +89,7 @@ class FakeCluster:
             task._app.declare()
         hidden, internal = (
             (pb.ListedJob.END_REMOVED, pb.ListedJob.END_PUBLISHED),
-            (results.PREFIX, register.PREFIX),
+            (results.PREFIX, declarer.NOTES),
         )
         jobs = [each for each in self._listed() if each.end not in hidden and not each.item.queue.startswith(internal)]
         # A dead letter is listed where it died.
@@ -195,7 +195,7 @@ class FakeCluster:
         return None
 
     def _may_fire(self, task: Task[Any]) -> bool:
-        return task._app.client is self._client and bool(task._app._declared.schedules(task.queue))
+        return task._app.client is self._client and any(it == task.queue for it, _ in task._app._declared.schedules)
 
     def _prepare(self, app: App | None) -> App:
         app = self._caller.prepare(app)

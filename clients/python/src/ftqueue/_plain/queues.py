@@ -20,7 +20,7 @@ log = logging.getLogger("ftqueue")
 T = TypeVar("T")
 # The most that one request lists, removes, retries or moves.
 MAX_TOUCHED = 1_000
-SHARED_KEY = "the schedules %r and %r share the key %r, so one can skip the other: give each its own"
+_SHARED_KEY = "the schedules %r and %r share the key %r, so one can skip the other: give each its own"
 # Seconds for a call that only serves a warning.
 _LOOK = 2.0
 # For each client, the queues in which `set_schedule` has warned of a shared key, or cannot list schedules.
@@ -241,7 +241,9 @@ def set_schedule(
         item: Up to 32 KiB, without `delay` or `due_time`.
         time_zone: A name of the IANA database, such as `Europe/Berlin`; UTC by default.
     """
-    stored = yield from store_schedule(session, queue, name, cron, item, time_zone)
+    schedule = pb.Schedule(queue=queue, name=name, cron=cron, time_zone=time_zone, item=convert.new_item(item))
+    response = yield from session.call("SetSchedule", pb.SetScheduleRequest(schedule=schedule))
+    stored = convert.schedule(response.schedule)
     if stored.item.key and queue not in _unchecked.setdefault(session.shared, set()):
         # The schedule is stored, so a failure of this look must not reach the caller.
         with contextlib.suppress(Error):
@@ -256,24 +258,16 @@ def _warn_of_shared_key(session: Session, new: Schedule) -> Steps[None]:
     except Denied:
         _unchecked[session.shared].add(new.queue)
         return
-    if other := next((it for it in others if it.name != new.name and skip_each_other(it.item, new.item)), None):
+    if other := next((it for it in others if it.name != new.name and _skip_each_other(it.item, new.item)), None):
         _unchecked[session.shared].add(new.queue)
-        log.warning(SHARED_KEY, other.name, new.name, new.item.key)
+        log.warning(_SHARED_KEY, other.name, new.name, new.item.key)
 
 
-def skip_each_other(one: NewItem, other: NewItem) -> bool:
+def _skip_each_other(one: NewItem, other: NewItem) -> bool:
     """Whether the jobs of two schedules in one queue share a key, although they differ."""
     scopes = {item.key_scope or item.headers.get("task", "") for item in (one, other)}
     # A job without a scope shares its key with all.
     return bool(one.key) and one.key == other.key and len(scopes - {""}) < 2 and one.body != other.body
-
-
-def store_schedule(
-    session: Session, queue: str, name: str, cron: str, item: NewItem | bytes | str, time_zone: str
-) -> Steps[Schedule]:
-    """`set_schedule` without the warning, which a declared schedule gets from its app."""
-    schedule = pb.Schedule(queue=queue, name=name, cron=cron, time_zone=time_zone, item=convert.new_item(item))
-    return convert.schedule((yield from session.call("SetSchedule", pb.SetScheduleRequest(schedule=schedule))).schedule)
 
 
 def delete_schedule(session: Session, queue: str, name: str) -> Steps[None]:

@@ -51,4 +51,4 @@ class Code:
 
 
 def _essence(ready: Ready) -> object:
-    return ready.tasks, ready.declared.app, ready.declared.digest(ready.queues)
+    return ready.tasks, ready.declared, sorted(ready.queues)

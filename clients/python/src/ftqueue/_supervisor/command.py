@@ -90,8 +90,8 @@ def print_drift(app: App, write: Callable[[str], object]) -> bool:
     """`--declare --check`. Returns whether `--declare` would change anything."""
     found = app._differences()
     for each in found:
-        write(str(each))
-    if not (has_drift := any(each.is_drift for each in found)):
+        write(f"{'drift' if each.drift else 'note'}: {each.text}")
+    if not (has_drift := any(each.drift for each in found)):
         write("no drift")
     return has_drift
 

@@ -9,14 +9,14 @@ from typing import Any, ClassVar, Concatenate, ParamSpec, TypeVar, Unpack, overl
 
 from .. import _log_queue, _pipes
 from .._flows.values import ON_FAILURE
-from .._plain import topics
+from .._plain import pb, topics
 from .._plain.settings import ClientOptions, Endpoints
 from .._plain.steps import Steps, run, run_async
 from ..client import AsyncClient, Client
 from ..values import ItemOptions, NewItem, Published, QueueSettings, Seconds
-from . import neighbours, transaction
+from . import transaction
 from .declared import Declared
-from .drift import Difference, differences
+from .declarer import declare
 from .events import new_event
 from .exits import run_past_exits
 from .fit import checked_event
@@ -24,16 +24,14 @@ from .hooks import Hook, Send, around_send, store_once
 from .job import Job
 from .lifespan import Lifespan
 from .offshoots import current_lease
-from .renames import Renames
 from .result_task import ResultDecorator, ResultTask
-from .rules import LONGEST_NAME, rules_of
 from .signals import handle_signals
 from .stubs import queues_of_stubs, stubs_among
 from .task import Task, TaskDecorator, TaskOptions, TypedTask
-from .undo import remember_all
 from .worker import Worker, WorkOptions
 
 log = logging.getLogger("ftqueue")
+_LONGEST_HANDLED = 100 - len(ON_FAILURE)
 P = ParamSpec("P")
 R = TypeVar("R")
 H = TypeVar("H", bound=Callable[[], object])
@@ -147,7 +145,6 @@ class App:
                 task.schedule(cron, time_zone=options.get("time_zone", ""))
             self._declared.add_subscriptions(task.queue, task.topics, options.get("lossy", False))
             self.tasks |= {each.name: each for each in (task, handler) if each}
-            self._declared.tasks.add(task.name)
             return task
 
         return add(function) if function else add
@@ -231,18 +228,11 @@ class App:
 
         Args:
             prune: Also delete, in the app's queues, schedules that any app once declared and this one does not.
+
+        Raises:
+            ftqueue.Error: A declaration is invalid, such as a cron, or the cluster refuses it.
         """
-        served = self._queues()
-        if prune and self._declared.app:
-            run(remember_all(self.client._session, self._declared))
-        for each in self._declared.all(self.client._session):
-            run(each.store())
-        for rule in rules_of(self.client._session, self.tasks, served):
-            run(rule.declare())
-        run(Renames(self.client._session, self._declared, self.tasks, served).note(accept=True))
-        run(neighbours.tell(self.client._session, self._declared, served))
-        for queue in self._all_queues() if prune else ():
-            run(self._declared.prune(self.client._session, queue))
+        self._declare(pb.DeclareRequest.MODE_PRUNE if prune else pb.DeclareRequest.MODE_STORE)
 
     async def work(self, *, stop: asyncio.Event | None = None, **options: Unpack[WorkOptions]) -> None:
         """Runs jobs until it is told to stop, and then waits for those that run.
@@ -273,7 +263,7 @@ class App:
         run_past_exits(self.work(**options))
 
     def _handler(self, task: Task[Any], function: Callable[..., object]) -> Task[Any]:
-        if len(task.name.encode()) > LONGEST_NAME:
+        if len(task.name.encode()) > _LONGEST_HANDLED:
             raise ValueError(f"with on_failure, the name of the task {task.name} can have up to 89 bytes")
         handler: Task[Any] = Task(self, function, {"name": task.name + ON_FAILURE, "queue": task.queue})
         if len(handler._signature.parameters) < 2:
@@ -309,8 +299,16 @@ class App:
             send, whole, lambda items: topics.publish_item(session, send.topic, items[0], send._request_id)
         )
 
-    def _differences(self) -> list[Difference]:
-        return run(differences(self.client._session, self._declared, self.tasks, self._all_queues(), self._queues()))
+    def _differences(self) -> list[pb.Difference]:
+        return list(self._declare(pb.DeclareRequest.MODE_CHECK).differences)
+
+    def _declare(self, mode: pb.DeclareRequest.Mode) -> pb.DeclareResponse:
+        self._note_stubs()
+        return run(declare(self.client._session, self._declared.request(self.tasks, self._queues()), mode))
+
+    def _note_stubs(self) -> None:
+        stubs, works = stubs_among(self.tasks.values()), self._declared.works
+        self._declared.stubs = {name for name in stubs if not works.get(self.tasks[name].queue)}
 
     def _worker(self, options: WorkOptions) -> Worker:
         return Worker((self.client, self.async_client), self.tasks, self._served(options), self._declared, options)
@@ -333,8 +331,7 @@ class App:
     def _served(self, options: WorkOptions) -> list[str]:
         """The same for a worker that starts. It says what it leaves out."""
         served, declared = self._queues(), self._declared
-        stubs = stubs_among(self.tasks.values())
-        declared.stubs = {name for name in stubs if not declared.works.get(self.tasks[name].queue)}
+        self._note_stubs()
         no_ops = queues_of_stubs(self.tasks.values(), any_pass=True)
         declared.no_op_queues = [queue for queue in served if queue in no_ops and queue not in declared.works]
         for queue in self._queues(with_stubs=True) if options.get("queues") is None else ():

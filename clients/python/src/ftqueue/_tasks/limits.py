@@ -6,7 +6,6 @@ from collections.abc import Mapping
 from .._plain import clock, convert
 from ..values import NewItem
 
-MAX_SCHEDULED = 32 << 10
 # The longest Commit.
 MAX_REQUEST = convert.MAX_BYTES + (8 << 10)
 _MAX_NAME = 100

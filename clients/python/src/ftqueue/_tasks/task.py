@@ -320,7 +320,7 @@ class Task(Generic[P]):
             name: The schedule's name in the queue; by default the task's.
 
         Raises:
-            ValueError: The cron is malformed, the name is taken, or the app has no name.
+            ValueError: The name is taken, or the app has no name.
         """
         self._app._declared.add_schedule(
             self.queue, name or self.name, cron, time_zone, self._item((), arguments or {})

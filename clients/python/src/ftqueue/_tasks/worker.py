@@ -19,18 +19,14 @@ from ..client import AsyncClient, Client
 from ..errors import Error
 from ..leases import LeaseKeeper
 from ..values import Item, Seconds
-from . import neighbours, start
 from .declared import Declared
+from .declarer import Declarer
 from .health import serve_health
 from .host import GRACE, Host
 from .job import Job
 from .local import Local
-from .missing import Missing
 from .outcome import CANCELLED, FORCED, LOST, is_suspect
 from .pace import Pace
-from .release import Release
-from .renames import Renames
-from .rules import rules_of
 from .runner import Runner
 from .settle import Settler
 from .task import Task
@@ -112,7 +108,6 @@ class Worker:
         self._deadline: asyncio.TimerHandle | None = None
         self._pace = Pace(max_backoff, tasks)
         self._rounds: asyncio.Task[None] | None = None
-        self._rules: list[asyncio.Task[None]] = []
         self._host, self._keeper = (
             self._in_this_process(runs, concurrency)
             if isinstance(runs, Mapping)
@@ -137,12 +132,8 @@ class Worker:
             raise ValueError(_NEEDS)
         if chosen is None:
             declared.warn_of_no_ops()
-        self._declared = declared if self._options.get("declare", True) else None
-        # Only a name tells an earlier release from another app, whose schedules must stay.
-        has_releases = self._declared and declared.app
-        self._missing = Missing(self._client._session)
-        session, of_tasks = self._client._session, {task.queue for task in self._tasks.values()}.intersection(queues)
-        self._release = Release(session, declared, self._queues, self._missing, of_tasks) if has_releases else None
+        request, stores = declared.request(self._tasks, self._queues), self._options.get("declare", True)
+        self._declarer = Declarer(self._client._session, request, stores=stores)
 
     def _in_this_process(self, tasks: Mapping[str, Task[Any]], concurrency: int) -> tuple[Host, Keeper]:
         keeper = LeaseKeeper(self._client, self._lost, on_cancelled=self._cancelled)
@@ -238,44 +229,17 @@ class Worker:
             self._keeper.close()
 
     async def _begin(self) -> None:
-        missing, session = self._missing, self._client._session
-        # What can refuse the worker comes first: a release that cannot start must not undo the one that runs.
-        if self._declared and (self._release or self._declared.queue_names()) and not self._settler.has_started:
-            await self._settler.persist(lambda: run_async(start.check_permission(session, self._queues)))
-        if release := self._release:
-            await self._settler.persist(lambda: run_async(release.begin()))
-        elif declared := self._declared:
-            await self._settler.persist(lambda: run_async(missing.declare(declared.all(session))))
-        missing.tell()
-        self._rounds = asyncio.create_task(self._keep_declaring())
-        code = self._settler.declared
-        handlers, attempts = rules_of(session, self._tasks, self._queues, may_set=bool(self._declared))
-        await self._settler.persist(lambda: run_async(handlers.begin()))
-        await self._settler.persist(lambda: run_async(attempts.begin()))
-        self._rules = [asyncio.create_task(rule.keep()) for rule in (handlers, attempts)]
-        if self._declared and not (release and release.has_failed):
-            await run_async(Renames(session, code, self._tasks, self._queues).note())
-            await run_async(neighbours.tell(session, code, self._queues))
-        own = [task for task in self._tasks.values() if task.queue in self._queues]
-        await self._settler.persist(lambda: run_async(start.check_attempts(session, own)))
+        await self._settler.persist(lambda: run_async(self._declarer.renew()))
+        self._rounds = asyncio.create_task(self._declarer.keep())
         log.info("worker %s runs up to %d jobs of %s", self._name, self._host.capacity(), ", ".join(self._queues))
-
-    async def _keep_declaring(self) -> None:
-        if self._release:
-            await self._release.keep()
-        await self._missing.keep()
 
     async def _leave(self) -> None:
         """A worker that only finishes its jobs no longer speaks for its release."""
-        release, self._release = self._release, None
-        for keeping in self._rules:
-            keeping.cancel()
         if self._rounds:
             self._rounds.cancel()
             await asyncio.wait([self._rounds], timeout=_LAST_CALL)
             self._rounds.cancel()
-        if release:
-            await _complete(run_async(release.leave(self._client.with_timeout(2 * _LAST_CALL)._session)))
+        await _complete(run_async(self._declarer.leave(self._client.with_timeout(2 * _LAST_CALL)._session)))
 
     async def _receive_all(self) -> None:
         await asyncio.to_thread(self._keeper.start)
@@ -322,7 +286,7 @@ class Worker:
 
     def _rest_of(self, queue: str) -> float:
         """Seconds in which the worker does not receive from a queue."""
-        return _POLL if queue in self._missing.held else self._pace.rest_of_queue(queue)
+        return _POLL if queue in self._declarer.held else self._pace.rest_of_queue(queue)
 
     async def _changed(self, timeout: float) -> None:
         with contextlib.suppress(TimeoutError):
