@@ -3,7 +3,7 @@ import { type Caller, Client } from "./client/client.js";
 import { chosenName } from "./client/names.js";
 import { CLIENT_OPTIONS, type ClientOptions, checkOptions } from "./client/settings.js";
 import type { Item, ScheduleInput } from "./generated/api.js";
-import { declarationsOf, declareTasks } from "./tasks/declared.js";
+import { declarationOf, declare } from "./tasks/declare.js";
 import { type Drift, driftOf } from "./tasks/drift.js";
 import { ON_FAILURE } from "./tasks/failure.js";
 import { argumentsOf, newEvent, type Outgoing, oneLine, type SendOptions } from "./tasks/items.js";
@@ -14,9 +14,6 @@ import { type QueueSettings, SETTINGS } from "./tasks/settings.js";
 import { type AnyTask, type Handler, Task, type TaskOptions } from "./tasks/task.js";
 import { revived } from "./tasks/values.js";
 import { isInJob } from "./worker/marks.js";
-import { findLeftBehind, findShared, tellShared } from "./worker/neighbours.js";
-import { Register } from "./worker/register.js";
-import { findRenames, noteRenames } from "./worker/renames.js";
 import { Worker, type WorkOptions } from "./worker/worker.js";
 
 export interface AppOptions extends ClientOptions {
@@ -101,19 +98,16 @@ export class App {
 
   /**
    * Stores what the app declares, as a starting worker does. It also turns off failure handlers that are gone, but undoes no more.
-   * It warns for the last time of a task that seems renamed.
+   * It warns for the last time of a task that seems renamed. Throws `CallError`.
    */
   async declare(): Promise<void> {
-    if (this.name) await new Register(this).rememberAll();
-    for (const declaration of declarationsOf(this)) await declaration.store();
-    await declareTasks(this, this.handled());
-    await noteRenames(this);
-    await tellShared(this);
+    await declare(this, { ...declarationOf(this), mode: "MODE_STORE" });
   }
 
   /** How the app's queues differ from what it declares. It changes nothing, and needs the permission `read`. Throws `CallError`. */
   async drift(): Promise<Drift[]> {
-    return [await driftOf(this), await findRenames(this), await findShared(this), await findLeftBehind(this)].flat();
+    const { differences } = await declare(this, { ...declarationOf(this), mode: "MODE_CHECK" });
+    return differences.map(driftOf);
   }
 
   /** Runs jobs until SIGTERM or SIGINT. It outlasts outages, but throws `CallError` if the cluster refuses the worker from its start. */

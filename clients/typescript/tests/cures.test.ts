@@ -27,14 +27,6 @@ onBoth("a sender's mistakes have their cures", async (app) => {
   assert.throws(() => app.task("other", { topics: ["order.paid"] }), /give each task its own queue/);
 });
 
-test("two schedules with one key and other arguments get a warning", () => {
-  const { app, log } = newApp({ name: "shop" });
-  const task = app.task<{ tenant: string }>("sync", { key: "sync" });
-  for (const [at, tenant] of ["acme", "acme", "zenith"].entries()) task.schedule("@daily", { tenant }, { name: `s${at}` });
-  assert.equal(log.length, 1);
-  assert.match(`${log[0]}`, /'s0' and 's2' share the key 'sync'/);
-});
-
 test("an unknown option is refused, also in plain JavaScript", async () => {
   const app = new App();
   const task = app.task("task");

@@ -200,14 +200,14 @@ onBoth("a task gets its 25 attempts, unless somebody has set a limit", async (ap
   await app.client.call("SetQueue", { queue: task.queue, maxAttempts: 2 });
   await runOut(await task.send({}));
   assert.equal(runs, 27);
-  assert(log.includes(`task task gets only 2 attempts of its 25: raise maxAttempts of ${task.queue}`));
+  assert(log.includes(`task 'task' gets only 2 attempts: raise max_attempts of queue '${task.queue}'`));
 });
 
 test("a handler of events is told how to get its attempts", async () => {
   const { app, log } = newApp();
   app.task("audit", () => {}, { topics: ["order.*"], maxAttempts: 25 });
   await new Fake(app).run();
-  assert.match(log.join(), /task audit gets only 20 attempts of its 25: raise maxAttempts of/);
+  assert.match(log.join(), /task 'audit' gets only 20 attempts: raise max_attempts of queue/);
 });
 
 test("a task retries its dead letter", async () => {
@@ -285,59 +285,6 @@ test("a result stays for its own task's time", async () => {
   await until("both entries of the brief one are gone", async () => (await left()) === 1n);
   await assert.rejects(brief.result(ids[0]), { name: "NoResult" });
   assert.equal(await long.result(ids[1]), 2);
-});
-
-onBoth("a declaration leaves an override alone, and says so", async (app, run, log) => {
-  const { queue } = app.task("task", () => {});
-  app.queue(queue, { rate: { count: 500, period: "1d", burst: 50 }, lease: "30s" });
-  await app.client.call("SetQueue", { queue, asOverride: true, policy: { maxPerHour: 5 } });
-  await run();
-  const [present, declared] = ["is overridden with 5/3600s", "500/86400s with a burst of 50"];
-  const lines = log.filter((line) => line.includes("overridden"));
-  assert.deepEqual(lines, [`rate of ${queue} ${present}: the app's ${declared} returns when that is cleared`]);
-  assert.deepEqual(await app.drift(), [
-    { queue, kind: "overridden", message: `${queue}: rate ${present}, but the code has ${declared}` },
-  ]);
-  await app.client.call("SetQueue", { queue, clearOverrides: ["*"] });
-  assert.deepEqual(await app.drift(), []);
-});
-
-onBoth("drift names each difference, and changes nothing", async (app) => {
-  const task = app.task("task", () => {}, { ...KEPT, onFailure: () => {}, maxAttempts: 25 });
-  app.task("subscriber", () => {}, { topics: ["drift.*"] });
-  const { queue } = task;
-  app.queue(queue, { retryDelay: 1500, maxItems: 9, maxPerHour: 7, exemptWakes: false });
-  task.schedule("CRON_TZ=asia/tokyo 5/20 3 ? jan *", { at: new Date(0) }, { ttl: 1500 });
-  task.schedule("@every 1 Week 1.5d", {}, { name: "spelt" });
-  task.schedule("@every 300d", {}, { name: "rare", timeZone: "Europe/Berlin" });
-  const drift = async () => (await app.drift()).map(({ message }) => message.replace(`${queue}: `, ""));
-  assert.equal((await drift()).length, 7);
-  await assert.rejects(app.client.call("GetQueue", { queue }), { code: "NOT_FOUND" });
-  await app.declare();
-  assert.deepEqual(await drift(), []);
-  await app.client.call("SetQueue", { queue, policy: { maxItems: 3 }, onFailure: { task: false } });
-  for (const name of ["rare", "old"]) await app.client.call("SetSchedule", { schedule: { queue, name, cron: "@yearly" } });
-  await app.client.call("Subscribe", { subscription: { queue, pattern: "drift.*", lossy: true } });
-  assert.deepEqual(await drift(), [
-    "maxItems is 3, but the code has 9",
-    "the failure handler of 'task' is missing",
-    "the schedule 'rare' differs in cron, timeZone, arguments, headers, key, keyScope",
-    "the schedule 'old' is undeclared",
-    "the subscription 'drift.*' differs in lossy",
-  ]);
-});
-
-test("a renamed cron task fires, although an old job holds its key", async () => {
-  const { app, queue, log } = newApp(cluster.options);
-  await app.client.call("Push", { queue, items: [{ key: "7", keyScope: "cron", headers: { task: "old" }, delay: "1h" }] });
-  const task = app.task("new", { ...SEVEN, keyScope: "cron" });
-  task.schedule("@every 1s", {});
-  await app.declare();
-  await until("it fires", async () => (await app.client.call("GetQueue", { queue })).queue.ready);
-  assert.match(log.join(), /has the key new:7 for now: the task old holds 7/);
-  await app.client.call("RemoveItems", { queue, key: "7" });
-  await app.declare();
-  assert.equal((await app.client.call("ListSchedules", { queue })).schedules[0]?.item?.key, "7");
 });
 
 for (const allowFailures of [false, true]) {

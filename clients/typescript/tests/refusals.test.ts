@@ -171,22 +171,3 @@ test("a worker goes on after the cluster had no memory for a lease", async () =>
   await fake.run();
   assert.deepEqual([refusals, (await task.status(id)).state], [[], "gone"]);
 });
-
-test("only a queue whose limits find no room waits", async () => {
-  const { app, log } = newApp();
-  new Fake(app);
-  const done: string[] = [];
-  for (const queue of ["limited", "plain"]) await app.task(queue, () => void done.push(queue), { queue }).send({});
-  app.queue("limited", { maxLeased: 1 });
-  app.queue("plain", { lease: "30s" });
-  const call = app.client.call.bind(app.client);
-  app.client.call = (method, request) =>
-    method === "SetQueue" && !done.length
-      ? Promise.reject(new CallError("no room", "RESOURCE_EXHAUSTED", "QUEUES_FULL", "executed"))
-      : call(method, request);
-  await assert.rejects(app.declare(), /no room/);
-  await app.run({ untilEmpty: true, concurrency: 1 });
-  assert.deepEqual(done, ["plain", "limited"]);
-  assert.match(log[0] ?? "", /settings of limited, the settings of plain: .*no room; the worker takes no jobs of limited /);
-  assert.deepEqual(log.slice(1), ["now in force: the settings of limited", "now in force: the settings of plain"]);
-});

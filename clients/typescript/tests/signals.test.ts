@@ -214,7 +214,7 @@ onBoth("a worker declares its handlers in each queue, and only declare removes t
 
 test("a worker turns on a handler that an older deploy has turned off", async (t) => {
   const real = setTimeout;
-  t.mock.method(globalThis, "setTimeout", (action: () => void, ms: number) => real(action, ms === 30_000 ? 50 : ms));
+  t.mock.method(globalThis, "setTimeout", (action: () => void, ms: number) => real(action, ms === 10_000 ? 50 : ms));
   const { app, queue } = newApp(options);
   app.task("task", () => {}, { onFailure: () => {} });
   await app.client.call("SetQueue", { queue });

@@ -10,7 +10,6 @@ import { type Duration, millis, millisLeft } from "../time.js";
 import { asBatch } from "./batch.js";
 import { cancelLetters, cancelOnly, changeFlow, retry } from "./change.js";
 import type { Inputs, Joined, JoinOptions, Source, SpawnOptions } from "./children.js";
-import { timetableOf } from "./cron.js";
 import { Reject } from "./endings.js";
 import { type Failure, ON_FAILURE, readFailure } from "./failure.js";
 import type { Flow } from "./flow.js";
@@ -21,11 +20,9 @@ import {
   newEvent,
   newItem,
   type Outgoing,
-  oneLine,
   Parcel,
   type SendOptions,
   shortened,
-  TIME_ZONE,
   templateIn,
 } from "./items.js";
 import { type JobRef, type ResultOptions, resultOf, type Status, statusOf, type Target, targetOf } from "./results.js";
@@ -195,23 +192,8 @@ export class Task<A extends object, R = void> {
     const { name = this.name, timeZone, ...rest } = options;
     const { queue, item } = this.outgoing(args, rest);
     this.#app.demandName(`the schedule '${name}'`);
-    // A worker in another language gives the job's due time in this zone.
-    const zone = timetableOf(cron).zone ?? timeZone;
-    if (zone && zone.toUpperCase() !== "UTC") item.headers[TIME_ZONE] = zone;
     if (this.#app.schedules.some((other) => other.queue === queue && other.name === name)) {
       throw new TypeError(`the queue '${queue}' has a schedule '${name}' already: give this one another name`);
-    }
-    const twin = this.#app.schedules.find(
-      ({ queue: its, item: other = {} }) =>
-        its === queue &&
-        item.key &&
-        other.key === item.key &&
-        other.keyScope === item.keyScope &&
-        `${other.body}` !== `${item.body}`,
-    );
-    if (twin) {
-      const cure = "so one can skip the other: give each its own";
-      this.#app.logger.warn(oneLine(`the schedules '${twin.name}' and '${name}' share the key '${item.key}', ${cure}`));
     }
     this.#app.schedules.push({ queue, name, cron, timeZone, item: { ...item, delay: undefined, dueTime: undefined } });
   }

@@ -3,6 +3,7 @@ import type { App } from "../app.js";
 import type { Caller } from "../client/client.js";
 import { is } from "../client/errors.js";
 import type { Calls, CommitRequest, ReceiveResponse } from "../generated/api.js";
+import { declarationOf } from "../tasks/declare.js";
 import { Retry, Snooze } from "../tasks/endings.js";
 import { argumentsOf } from "../tasks/items.js";
 import type { Task } from "../tasks/task.js";
@@ -50,11 +51,7 @@ export class Fake {
     this.#real = app.client;
     app.client = { call: (method, request) => this.#call(method, request), close() {} };
     // At once, so that `publish` and `sent` count the subscribers before a worker has run.
-    for (const { name, queue, options, failureTask } of app.handled()) {
-      if (failureTask) this.#declare("SetQueue", { queue, onFailure: { [name]: true } });
-      for (const pattern of options.topics ?? [])
-        this.#declare("Subscribe", { subscription: { queue, pattern, lossy: options.lossy } });
-    }
+    this.#declare();
   }
 
   /** The arguments of all jobs of the task that were stored so far, in order. */
@@ -112,7 +109,8 @@ export class Fake {
    * Each schedule fires at each of its times on the way, up to the last 100.
    */
   advance(time: Duration): void {
-    for (const schedule of this.#app.schedules) this.#declare("SetSchedule", { schedule });
+    // A test can add a schedule after it has made the fake.
+    if (this.#app.schedules.length) this.#declare();
     this.#server.advance(millis(time));
     // A running job can have reached its queue's `maxAge`.
     void this.#stopLostJobs();
@@ -132,9 +130,9 @@ export class Fake {
     this.#server.close();
   }
 
-  /** `run` declares it again, and throws if it is refused. */
-  #declare<M extends keyof Calls>(method: M, request: Calls[M][0]): void {
-    this.#server.call(method, request).catch(() => {});
+  /** The settings of queues wait for `run`. That also declares the rest again, logs the notices, and throws a refusal. */
+  #declare(): void {
+    this.#server.call("Declare", { ...declarationOf(this.#app), queues: [], mode: "MODE_STORE" }).catch(() => {});
   }
 
   async #call<M extends keyof Calls>(method: M, request: Calls[M][0]): Promise<Calls[M][1]> {

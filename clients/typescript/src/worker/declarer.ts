@@ -1,125 +1,79 @@
-// What a worker stores when it starts, and keeps stored.
+// A worker's calls of `Declare`: at its start, while it runs, and when it stops.
 
-import { ignore, isOutage } from "../client/errors.js";
-import { DEFAULT_ATTEMPTS, declarationsOf, declareTasks, ownAttempts } from "../tasks/declared.js";
+import { randomUUID } from "node:crypto";
+import { CallError } from "../client/errors.js";
+import type { DeclareRequest, DeclareResponse } from "../generated/api.js";
+import { declarationOf, declare } from "../tasks/declare.js";
 import { oneLine } from "../tasks/items.js";
 import type { Registry } from "../tasks/registry.js";
-import type { AnyTask } from "../tasks/task.js";
-import { sleep } from "../time.js";
-import { Missing } from "./missing.js";
-import { tellShared } from "./neighbours.js";
-import { Release } from "./release.js";
-import { noteRenames } from "./renames.js";
+import { sleep, within } from "../time.js";
 
-const ROUND = 10_000;
-const DECLARE_EVERY = 30_000;
+// How long a stopping worker waits for a call in flight.
+const PATIENCE = 1500;
 
 export class Declarer {
-  readonly #missing: Missing;
-  readonly #tasks: AnyTask[];
-  readonly #release?: Release;
-  #rounds?: Promise<void>;
-  /** Why the failure handlers or max attempts are not declared, if they are not. */
-  #undeclared = "";
+  readonly #request: DeclareRequest;
+  /** The reasons for which calls have failed since the last response. */
+  readonly #reasons = new Set<string>();
+  #response?: DeclareResponse;
+  /** The latest call. It never rejects. */
+  #calling?: Promise<unknown>;
 
   constructor(
     private readonly app: Registry,
-    private readonly queues: readonly string[],
-    private readonly declares: boolean,
+    queues: string[],
+    declares: boolean,
   ) {
-    this.#missing = new Missing(app);
-    this.#tasks = declares ? app.handled().filter((task) => task.failureTask || ownAttempts(task)) : [];
-    if (declares && app.name) this.#release = new Release(app, queues, this.#missing);
+    this.#request = { ...declarationOf(app, queues), mode: declares ? "MODE_WORK" : "MODE_WATCH", worker: randomUUID() };
   }
 
   /** The queues whose jobs must wait for their limits. */
-  get held(): string[] {
-    return this.#missing.held;
+  get held(): readonly string[] {
+    return this.#response?.held ?? [];
   }
 
-  /** After an outage, call it again. */
+  /** The first call. After an outage, call it again. */
   async begin(signal: AbortSignal): Promise<void> {
-    const ofRelease = this.declares ? declarationsOf(this.app) : [];
-    const own = this.app.handled().filter(({ queue }) => this.queues.includes(queue));
-    // What can refuse the worker comes first: a release that cannot start must not undo the one that runs.
-    if (this.#release || ofRelease.length) await this.#checkPermission(signal);
-    await (this.#release?.begin() ?? this.#missing.declare(ofRelease));
-    await this.#declareTasks();
-    if (this.declares && !this.#release?.hasFailed) {
-      await noteRenames(this.app, this.queues);
-      await tellShared(this.app);
-    }
-    for (const task of own) await this.#warnIfCapped(task);
+    // A release that is stopping must not undo the one that runs.
+    signal.throwIfAborted();
+    await this.#call();
   }
 
-  /** Goes on in the background until the signal aborts. `onChange` is told when `held` can have changed. */
-  keep(signal: AbortSignal, onChange: () => void): void {
-    const retry = () => {
-      this.#missing.keep(signal, onChange).catch(() => {});
-      onChange();
-    };
-    retry();
-    if (this.declares) this.#rounds = this.#doRounds(signal, retry);
-    if (this.#tasks.length) this.#keepTasks(signal).catch(() => {});
-  }
-
-  /** Call it once that signal has aborted. */
-  async leave(): Promise<void> {
-    // A note that arrived later would count as a running worker.
-    await this.#rounds;
-    await this.#release?.leave();
-  }
-
-  async #doRounds(signal: AbortSignal, onRound: () => void): Promise<void> {
-    for (;;) {
-      await sleep(ROUND, signal).catch(() => {});
+  /** Repeats the call until the signal aborts, or the cluster asks for no more. `onChange` is told when `held` can have changed. */
+  async keep(signal: AbortSignal, onChange: () => void): Promise<void> {
+    while (this.#response?.renewAfter !== undefined) {
+      await sleep(this.#response.renewAfter, signal).catch(() => {});
       if (signal.aborted) return;
-      await this.#release?.round();
-      // Right after that, which has shown which queues a newer release has taken over.
-      await this.#missing.renew(signal);
-      onRound();
+      try {
+        await this.#call();
+        if (this.#reasons.size) this.app.logger.info("the app's declarations are renewed again");
+        this.#reasons.clear();
+        onChange();
+      } catch (error) {
+        if (!signal.aborted) this.#warn(error);
+      }
     }
   }
 
-  /** Throws what a Receive would for a lack of `work`. No job has this id, so the calls change nothing. */
-  async #checkPermission(signal: AbortSignal): Promise<void> {
-    for (const queue of this.queues)
-      await this.app.client.call("Renew", { queue, ids: [2n ** 63n] }, { signal }).catch(ignore("NOT_FOUND"));
+  /** Lets an older release take over without waiting for this worker's silence. Call it once that signal has aborted. */
+  async leave(): Promise<void> {
+    if (!this.#calling || !this.app.name || this.#request.mode !== "MODE_WORK") return;
+    // A call that arrived later would count as a running worker.
+    await within(PATIENCE, this.#calling);
+    // If this fails, the worker counts as gone after a minute.
+    await declare(this.app, { ...this.#request, mode: "MODE_LEAVE" }).catch(() => {});
   }
 
-  /** A queue can be deleted, or another release declared. */
-  async #keepTasks(signal: AbortSignal): Promise<never> {
-    for (;;) {
-      await sleep(DECLARE_EVERY, signal);
-      await this.#declareTasks().catch(() => {});
-    }
+  async #call(): Promise<void> {
+    const calling = declare(this.app, { ...this.#request, renewal: this.#response?.renewal });
+    this.#calling = calling.catch(() => {});
+    this.#response = await calling;
   }
 
-  /** Jobs must run even if this fails. */
-  async #declareTasks(): Promise<void> {
-    if (!this.#tasks.length) return;
-    const { app } = this;
-    const kinds = this.#tasks.flatMap((it) => [it.failureTask && "failure handlers", ownAttempts(it) && "max attempts of tasks"]);
-    const what = `the ${[...new Set(kinds)].filter(Boolean).join(" and ")}`;
-    try {
-      await declareTasks(app, this.#tasks, this.queues);
-      if (this.#undeclared) app.logger.info(`now in force: ${what}`);
-      this.#undeclared = "";
-    } catch (error) {
-      if (isOutage(error)) throw error;
-      const line = oneLine(`cannot declare ${what}, so jobs can die without them; trying again: ${error}`);
-      if (line !== this.#undeclared) app.logger.error(line);
-      this.#undeclared = line;
-    }
-  }
-
-  async #warnIfCapped({ name, queue, options: { maxAttempts, topics } }: AnyTask): Promise<void> {
-    if (!maxAttempts) return;
-    const stored = (await this.app.client.call("GetQueue", { queue }).catch(ignore("NOT_FOUND")))?.queue;
-    // The cluster finds a task's own limit by the job's header, and events have none.
-    const canWin = (stored?.defaultAttempts ?? true) && !topics?.length;
-    const most = (canWin && Number(stored?.taskAttempts[name])) || (stored?.maxAttempts ?? DEFAULT_ATTEMPTS);
-    if (!most || most >= maxAttempts) return;
-    this.app.logger.warn(`task ${name} gets only ${most} attempts of its ${maxAttempts}: raise maxAttempts of ${queue}`);
+  #warn(error: unknown): void {
+    const reason = error instanceof CallError ? error.reason : `${error}`;
+    if (this.#reasons.has(reason)) return;
+    this.#reasons.add(reason);
+    this.app.logger.warn(oneLine(`cannot renew the app's declarations: ${error}; trying again`));
   }
 }

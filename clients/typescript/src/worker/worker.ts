@@ -5,6 +5,7 @@ import { type Caller, Client } from "../client/client.js";
 import { CallError, is, isOutage, isWorkerOutage, lacksPlace } from "../client/errors.js";
 import { checkOptions } from "../client/settings.js";
 import type { Item } from "../generated/api.js";
+import { defaultQueues } from "../tasks/declare.js";
 import { causes, Reject, Retry, Wait } from "../tasks/endings.js";
 import { chunks, MAX_JOBS, MAX_QUEUES, oneLine } from "../tasks/items.js";
 import type { Registry } from "../tasks/registry.js";
@@ -142,7 +143,7 @@ export class Worker {
   ) {
     checkOptions(options, OPTIONS);
     if (typeof options.queues === "string") throw new TypeError("queues must be an array");
-    this.#queues = [...new Set(options.queues ?? app.handled().map((task) => task.queue))];
+    this.#queues = [...new Set(options.queues ?? defaultQueues(app))];
     this.#concurrency = options.concurrency ?? 8;
     this.#name = options.name ?? `${hostname().slice(0, 80)}:${process.pid}`;
     if (!app.handled().length || !this.#queues.length) throw new TypeError("a worker needs a task with a handler, and a queue");
@@ -299,7 +300,7 @@ export class Worker {
     this.#keeper?.tell({ cannotBegin: false });
     if (this.#keeper)
       this.app.logger.info(`worker ${this.#name} runs up to ${this.#concurrency} jobs of ${this.#queues.join(", ")}`);
-    this.#declarer.keep(signal, () => this.#wake());
+    void this.#declarer.keep(signal, () => this.#wake());
     // The turn lets all jobs that end together share the next Receive.
     for (let suspect: Attempt | undefined; !this.#isDraining; await nextTurn()) {
       if (this.#isStuck) {
