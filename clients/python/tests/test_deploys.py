@@ -277,6 +277,20 @@ def test_a_deploy_step_leaves_the_jobs_of_a_deleted_schedule_to_the_workers(clie
     assert [item.state for item in client.list_items("default")] == ["dead"]
 
 
+def test_a_firing_is_made_up_although_its_old_job_holds_the_key(ftqueue_fake):
+    def deploy(name):
+        app = ftqueue.App(name="shop")
+        app.task(lambda job: None, name=name, cron="@every 1h", key="nightly", key_scope="shop")
+        Worker(app).leave()
+        return app.client
+
+    deploy("sweep")
+    ftqueue_fake.advance(3_600)
+    jobs = deploy("cleanup").list_items("default")
+    assert [(it.task, it.state) for it in jobs] == [("sweep", "dead"), ("cleanup", "ready")]
+    assert jobs[0].due_time == jobs[1].due_time
+
+
 @pytest.mark.parametrize(
     ("cron", "has_run", "made_up"), [("0 3 29 2 *", False, 1), ("0 3 29 2 *", True, 0), ("0 4 29 2 *", False, 0)]
 )
@@ -351,6 +365,12 @@ def test_other_apps_keep_their_schedules(client):
     shop.task(lambda job: None, name="only sent", queue="other")
     Worker(shop, ["default"])
     assert state(client)[0] == ["bill", "report", "crawl"]
+    old().declare(prune=True)
+    assert state(client)[0] == ["bill", "report", "crawl"]
+    assert [(it.drift, "the app 'billing' has it" in it.text) for it in old()._differences()] == [(False, True)]
+    client.delete_queue("ftqueue.releases.billing")
+    old().declare(prune=True)
+    assert state(client)[0] == ["report", "crawl"]
 
 
 def test_the_notes_stay_few_and_quiet(ftqueue_fake):
@@ -395,7 +415,7 @@ def test_a_setting_that_the_code_has_lost_is_an_operators_again(cluster, client)
     Worker(new()).leave()
     Worker(old())
     command(cluster, "set", "default", "--max-items=5", "--lease=5s")
-    assert list(client.get_queue("default").overrides.settings) == ["lease_duration"]
+    assert list(client.get_queue("default").overrides.settings) == ["lease"]
 
 
 def test_what_only_a_new_worker_can_run_waits_for_it(cluster, client, monkeypatch):

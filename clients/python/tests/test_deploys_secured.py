@@ -46,7 +46,7 @@ def test_a_deploy_needs_permissions_only_on_what_it_declares(callers, client, ca
     back.round()
     assert (state(client), warnings(caplog)) == (OLD, [])
     with pytest.raises(ftqueue.Denied):
-        shop.get_queue(REGISTER)
+        shop.list_items(REGISTER)
 
 
 def test_a_release_that_lacks_one_permission_changes_nothing(callers, client):

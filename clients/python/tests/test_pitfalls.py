@@ -124,13 +124,13 @@ def test_check_prints_the_drift_and_changes_nothing(shared, tmp_path):
     assert (code, before) == (1, (client.list_queues(), client.list_schedules("default")))
     assert [line.removeprefix("drift: ") for line in lines if line not in notes] == [
         "rate is 500 in 86400 s in the cluster, and 500 in 86400 s with a burst of 50 in the code",
-        "its dead-letter queue 'failed' does not exist",
-        "schedule 'report': cron is '0 4 * * *' in the cluster, and 'CRON_TZ=asia/tokyo 10/15 3 ? * mon' in the code",
-        "schedule 'report': time_zone is 'UTC' in the cluster, and 'asia/tokyo' in the code",
-        "schedule 'report': its job differs in priority",
         "schedule 'poll': it is missing in the cluster",
+        "schedule 'report': cron is '0 4 * * *' in the cluster, and '10-59/15 3 * * mon' in the code",
+        "schedule 'report': time_zone is 'UTC' in the cluster, and 'asia/tokyo' in the code",
+        "schedule 'report': its job differs in options",
         "schedule 'old': the code no longer has it",
-        "queue 'events': subscription 'order.*': lossy is True in the cluster, and False in the code",
+        "its dead-letter queue 'failed' does not exist",
+        "queue 'events': subscription 'order.*': lossy is true in the cluster, and false in the code",
     ]
 
 
@@ -210,8 +210,9 @@ def test_a_schedule_can_fire_each_second(shared, app):
     with working(app):
         until(lambda: len(times) >= 2)
     assert timedelta(seconds=1) <= abs(times[1] - times[0]) < timedelta(minutes=1)
-    with pytest.raises(ValueError, match="an interval such as @every 10s"):
-        app.task(lambda job: None, name="seconds", cron="*/10 * * * * *")
+    app.task(lambda job: None, name="seconds", cron="*/10 * * * * *")
+    with pytest.raises(ftqueue.InvalidRequest, match="@every 10s"):
+        app.declare()
 
 
 def test_a_renamed_cron_task_fires_while_an_old_job_holds_its_key(shared, caplog):
@@ -465,12 +466,13 @@ def test_a_subclass_of_retry_without_a_delay_fails_its_attempt(fake, app, base):
     assert [(job.state, job.attempts) for job in fake.sent(app.tasks["tried"])] == [("dead", 2)]
 
 
-def test_two_schedules_with_one_key_and_other_arguments(app, caplog):
+def test_two_schedules_with_one_key_and_other_arguments(ftqueue_fake, app, caplog):
     task = app.task(lambda job, tenant: None, name="sync", key="sync")
     for name, tenant in [("morning", "acme"), ("evening", "acme"), ("zenith", "zenith")]:
         task.schedule("@daily", name=name, arguments={"tenant": tenant})
+    app.declare()
     [warning] = [message for message in caplog.messages if "share the key" in message]
-    assert "'morning' and 'zenith'" in warning
+    assert "'evening' and 'zenith'" in warning
 
 
 def test_two_schedules_that_are_set_with_one_key_and_other_arguments(fake_or_shared, caplog):
@@ -495,16 +497,14 @@ def test_a_caller_that_cannot_list_schedules_sets_them_and_is_refused_only_once(
     assert sum(isinstance(it, pb.ListSchedulesRequest) for it in replica.requests) == 1
 
 
-def test_a_time_zone_without_daylight_saving_time(app, caplog):
+def test_a_time_zone_without_daylight_saving_time(ftqueue_fake, app, caplog):
     task = app.task(lambda job: None)
     for zone in ("", "UTC", "Asia/Tokyo", "EST", "Etc/GMT+5"):
         task.schedule("@daily", time_zone=zone, name=f"in {zone}")
     task.schedule("CRON_TZ=GMT @daily")
-    assert [message.split("'")[1] for message in caplog.messages if "name a city" in message] == [
-        "EST",
-        "Etc/GMT+5",
-        "GMT",
-    ]
+    app.declare()
+    named = {message.split("'")[1] for message in caplog.messages if "name a city" in message}
+    assert named == {"EST", "Etc/GMT+5", "GMT"}
 
 
 def test_a_run_at_the_top_level_of_the_module(shared, tmp_path):

@@ -129,11 +129,11 @@ pub(super) async fn call(
     if head.headers.get("connect-protocol-version").is_some_and(|version| version != "1") {
         return Err(malformed(&"Connect-Protocol-Version must be 1").into());
     }
-    let has_items = ["Push", "Publish", "Commit", "Save"].contains(&method.name());
+    let can_be_long = ["Push", "Publish", "Commit", "Save", "Declare"].contains(&method.name());
     let limit = match method.parent_service().name() {
         // Anybody can call it without credentials, so it must not use the budget.
         "Health" => crate::server::api::MAX_REQUEST,
-        _ if has_items => LONGEST_PUSH,
+        _ if can_be_long => LONGEST_PUSH,
         _ => LONGEST_OTHER,
     };
     let (budget, kind, is_json) =

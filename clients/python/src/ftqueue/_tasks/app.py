@@ -227,7 +227,7 @@ class App:
         It also warns for the last time of a task that seems renamed, or has moved.
 
         Args:
-            prune: Also delete, in the app's queues, schedules that any app once declared and this one does not.
+            prune: Also delete, in the app's queues, declared schedules that neither it nor another app's workers have.
 
         Raises:
             ftqueue.Error: A declaration is invalid, such as a cron, or the cluster refuses it.

@@ -16,6 +16,8 @@ use crate::server::api::errors::Failure;
 /// The most values in a body: over three times as many as the largest push has. Each takes about 100 bytes once it is
 /// parsed, and 2 MiB could hold a million.
 const MOST_VALUES: usize = 10_000;
+/// The same for a `Declare`, which can have thousands of schedules.
+const MOST_DECLARED: usize = 100_000;
 
 /// The protobuf encoding of a message in JSON. An unknown field is an error: a mistyped `delay` must not be ignored.
 pub(super) fn from_json(kind: MessageDescriptor, body: &[u8]) -> Result<Vec<u8>, Failure> {
@@ -29,8 +31,9 @@ pub(super) fn from_json(kind: MessageDescriptor, body: &[u8]) -> Result<Vec<u8>,
     if json.is_empty() {
         return Ok(Vec::new());
     }
-    if separators(json.as_bytes()) > MOST_VALUES {
-        return Err(malformed(&format_args!("it has more than {MOST_VALUES} values")));
+    let most = if kind.name() == "DeclareRequest" { MOST_DECLARED } else { MOST_VALUES };
+    if separators(json.as_bytes()) > most {
+        return Err(malformed(&format_args!("it has more than {most} values")));
     }
     let json = serde_json::from_str(&json).map_err(|error| {
         malformed(&format_args!(r#"the body is not JSON, such as {{"queue": "mail"}}: {error}"#))

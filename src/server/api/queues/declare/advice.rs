@@ -4,68 +4,29 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::app::App;
 use super::cluster::Cluster;
-use super::notes::{Note, Notes};
+use super::neighbours::{Neighbours, owner};
+use super::notes::Notes;
 use super::releases::overlaps;
 use super::report::{Report, about, quoted};
 use super::values;
 use crate::model::operation::RELEASES;
 use crate::model::operation::work::Schedule;
-use crate::model::operation::work::limits::MAX_SUBSCRIPTIONS;
 use crate::net::proto::notice::Level;
 use crate::server::api::errors::Failure;
-use crate::server::callers::Right;
-
-/// In bytes.
-const MOST_READ: u64 = 16 << 20;
-
-/// A subscription of another app.
-pub(super) struct Neighbour {
-    pub(super) app: String,
-    pub(super) queue: String,
-    pub(super) pattern: String,
-}
-
-/// The subscriptions of the other apps' running releases, or else of their last, in the queues that the caller can know of.
-///
-/// It reads the smallest notes first, and stops after [`MOST_READ`]. So no app can make the calls of the others slow.
-pub(super) async fn neighbours(
-    cluster: &Cluster<'_>,
-    own: &Notes,
-) -> Result<Vec<Neighbour>, Failure> {
-    let (mut all, mut found, mut bytes) = (cluster.queues(RELEASES).await?, BTreeSet::new(), 0);
-    all.retain(|it| it.name.to_string() != own.queue);
-    all.sort_by_key(|it| it.bytes);
-    for summary in all {
-        bytes += summary.bytes + 100 * summary.counts.iter().sum::<u64>();
-        if bytes > MOST_READ {
-            break;
-        }
-        let notes = Notes::read(cluster, summary.name.to_string()).await?;
-        let app = notes.queue.strip_prefix(RELEASES).unwrap_or_default();
-        let last = notes.stored.values().flatten().max_by_key(|it| it.id);
-        let present = notes.workers.iter().chain(last.filter(|_| notes.workers.is_empty()));
-        let present = BTreeSet::from_iter(present.map(|it| &it.release));
-        let counts =
-            |it: &&Note| present.contains(&it.release) && cluster.may(Right::Any, &it.queue);
-        for note in notes.stored.values().flatten().filter(counts) {
-            let patterns = note.patterns.iter().take(MAX_SUBSCRIPTIONS.saturating_sub(found.len()));
-            found.extend(patterns.map(|it| (app.to_owned(), note.queue.clone(), it.clone())));
-        }
-    }
-    Ok(found.into_iter().map(|(app, queue, pattern)| Neighbour { app, queue, pattern }).collect())
-}
 
 /// A queue and a text for each subscription whose events also go to the workers of another app.
 pub(super) async fn shared_topics(
     cluster: &Cluster<'_>,
     app: &App,
-    notes: &Notes,
 ) -> Result<Vec<(String, String)>, Failure> {
     let own = app.serves.iter().map(|it| (it, BTreeSet::from_iter(app.wanted(it).patterns())));
     let own = BTreeMap::from_iter(own.filter(|(_, patterns)| !patterns.is_empty()));
-    let mut all = if own.is_empty() { Vec::new() } else { neighbours(cluster, notes).await? };
-    all.retain(|it| own.get(&it.queue).is_some_and(|own| overlaps(own, &it.pattern)));
-    let line = |Neighbour { app, queue, pattern }| {
+    if own.is_empty() {
+        return Ok(Vec::new());
+    }
+    let mut all = Neighbours::of(cluster, app).await?.subscriptions;
+    all.retain(|(queue, pattern), _| own.get(queue).is_some_and(|own| overlaps(own, pattern)));
+    let line = |((queue, pattern), app): ((String, String), String)| {
         let (notes, app, pattern) =
             (quoted(&format!("{RELEASES}{app}")), quoted(&app), quoted(&pattern));
         let text = format!(
@@ -110,10 +71,8 @@ pub(super) async fn left_behind(
         );
     }
     if found.iter().any(|(_, is_subscription, _)| *is_subscription) {
-        let others = neighbours(cluster, notes).await?;
-        found.retain(|(queue, _, name)| {
-            !others.iter().any(|it| (&it.queue, &it.pattern) == (queue, name))
-        });
+        let others = Neighbours::of(cluster, app).await?.subscriptions;
+        found.retain(|(queue, _, name)| owner(&others, queue, name).is_none());
     }
     let line = |(queue, is_subscription, name): (String, bool, String)| {
         let (what, command) = match is_subscription {
@@ -134,7 +93,6 @@ pub(super) async fn left_behind(
 pub(super) async fn tell(
     cluster: &Cluster<'_>,
     app: &App,
-    notes: Option<&Notes>,
     report: &mut Report,
 ) -> Result<(), Failure> {
     let actual = cluster.look(app.queues.keys().cloned().collect(), false).await?;
@@ -159,10 +117,8 @@ pub(super) async fn tell(
         }
         of_schedules(wanted.schedules.values(), report);
     }
-    if let Some(notes) = notes {
-        for (queue, text) in shared_topics(cluster, app, notes).await? {
-            report.say(Level::Error, about(&queue, &text));
-        }
+    for (queue, text) in shared_topics(cluster, app).await? {
+        report.say(Level::Error, about(&queue, &text));
     }
     Ok(())
 }

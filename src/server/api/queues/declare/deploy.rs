@@ -6,6 +6,7 @@ use tonic::Status;
 
 use super::app::App;
 use super::cluster::Cluster;
+use super::neighbours::{Neighbours, owner};
 use super::renames::Survey;
 use super::report::Report;
 use super::{advice, names, orphans, store, tasks};
@@ -27,20 +28,23 @@ pub(super) async fn store_all(
         let before = queues.iter().flat_map(|it| store::values_before(app, notes, it, &actual));
         notes.write(cluster, before.collect()).await?;
     }
-    let (mut refused, _) = store::store(cluster, app, &queues).await?;
+    let (mut refused, _) = store::store(cluster, app, &queues, report).await?;
     if prunes {
+        let others = Neighbours::of(cluster, app).await?.schedules;
         for (queue, present) in cluster.look(queues.clone(), true).await? {
             let own = &app.wanted(&queue).schedules;
             let outdated = present
                 .schedules
                 .values()
-                .filter(|it| is_declared(it) && !own.contains_key(&it.name));
+                .filter(|it| is_declared(it) && !own.contains_key(&it.name))
+                .filter(|it| owner(&others, &queue, &it.name).is_none());
             let names = BTreeSet::from_iter(outdated.map(|it| &*it.name));
             orphans::delete_schedules(cluster, app, notes.as_ref(), &present, &names, report)
                 .await?;
         }
         // That can have made room.
-        (refused, _) = store::store(cluster, app, &Vec::from_iter(refused.into_keys())).await?;
+        (refused, _) =
+            store::store(cluster, app, &Vec::from_iter(refused.into_keys()), report).await?;
     }
     if let Some((_, why)) = refused.into_values().next() {
         return Err(why);
@@ -55,7 +59,7 @@ pub(super) async fn store_all(
     if let Some(notes) = &notes {
         Survey::new(cluster, app, notes).await?.finish(cluster, (app, notes), true, report).await?;
     }
-    Ok(advice::tell(cluster, app, notes.as_ref(), report).await?)
+    Ok(advice::tell(cluster, app, report).await?)
 }
 
 /// Whether it is from the code of some app, and not from an operator.

@@ -7,11 +7,12 @@ use tonic::Status;
 use super::app::{App, Wanted};
 use super::cluster::Cluster;
 use super::deploy::is_declared;
+use super::neighbours::{Neighbours, Owners, owner};
 use super::notes::{self, Note};
 use super::renames::Survey;
 use super::report::{Report, quoted};
 use super::values::{self, Values};
-use super::{advice, names, store, tasks};
+use super::{advice, names, orphans, store, tasks};
 use crate::core::jobs::queue::Configured;
 use crate::model::operation::work::Schedule;
 use crate::net::proto::difference::Kind;
@@ -27,11 +28,16 @@ pub(super) async fn compare(
 ) -> Result<(), Status> {
     let notes = names::notes_of(cluster, app, Right::Read).await?.and_then(Result::ok);
     let actual = cluster.look(app.queues.keys().cloned().collect(), true).await?;
+    let others = Neighbours::of(cluster, app).await?.schedules;
     for (queue, wanted) in &app.queues {
         let mut found = Found::new();
         if let Some(present) = actual.get(queue) {
             of_settings(wanted, present, &mut found);
-            of_schedules(wanted, present, &mut found);
+            let spared = orphans::with_spare_keys(cluster, app, queue).await?;
+            let declared = wanted.schedules.values();
+            let declared = declared.map(|it| spared.get(&it.name).map_or(it, |(spare, _)| spare));
+            of_schedules(declared.collect(), present, &mut found);
+            of_other_schedules(wanted, (queue, present), &others, &mut found);
             let stored = notes.as_ref().map_or(&[][..], |it| notes::of(&it.stored, queue));
             of_subscriptions(wanted, present, stored, &mut found);
         } else if !wanted.is_empty() {
@@ -56,7 +62,7 @@ pub(super) async fn compare(
     }
     let Some(notes) = notes else { return Ok(()) };
     let renamed = Survey::new(cluster, app, &notes).await?.warnings;
-    for (queue, text) in renamed.iter().chain(&advice::shared_topics(cluster, app, &notes).await?) {
+    for (queue, text) in renamed.iter().chain(&advice::shared_topics(cluster, app).await?) {
         report.differs(queue, Kind::Differs, true, text);
     }
     let running = BTreeSet::from_iter(notes.workers.iter().map(|it| &it.release));
@@ -88,11 +94,12 @@ fn of_settings(wanted: &Wanted, present: &Configured, found: &mut Found) {
     }
 }
 
-fn of_schedules(wanted: &Wanted, present: &Configured, found: &mut Found) {
+/// `to_store` are the app's, as a deploy step would store them now.
+fn of_schedules(to_store: Vec<&Schedule>, present: &Configured, found: &mut Found) {
     let mut add = |name: &str, kind, drift, text: &str| {
         found.push((kind, drift, format!("schedule {}: {text}", quoted(name))));
     };
-    for (name, declared) in &wanted.schedules {
+    for declared @ Schedule { name, .. } in to_store {
         match present.schedules.get(name) {
             Some(stored) => {
                 changes(stored, declared).iter().for_each(|it| add(name, Kind::Differs, true, it))
@@ -100,12 +107,23 @@ fn of_schedules(wanted: &Wanted, present: &Configured, found: &mut Found) {
             None => add(name, Kind::Missing, true, "it is missing in the cluster"),
         }
     }
+}
+
+fn of_other_schedules(
+    wanted: &Wanted,
+    (queue, present): (&str, &Configured),
+    others: &Owners,
+    found: &mut Found,
+) {
     for (name, stored) in
         present.schedules.iter().filter(|(it, _)| !wanted.schedules.contains_key(*it))
     {
-        let why =
-            if is_declared(stored) { "the code no longer has it" } else { "it was set by hand" };
-        add(name, Kind::Undeclared, is_declared(stored), why);
+        let (drift, why) = match owner(others, queue, name) {
+            Some(app) => (false, format!("the app {} has it", quoted(app))),
+            None if is_declared(stored) => (true, "the code no longer has it".to_owned()),
+            None => (false, "it was set by hand".to_owned()),
+        };
+        found.push((Kind::Undeclared, drift, format!("schedule {}: {why}", quoted(name))));
     }
 }
 

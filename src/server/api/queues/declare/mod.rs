@@ -8,6 +8,7 @@
 //! store, undo, orphans    make a queue as declared, and remove what other releases have left in it
 //! tasks, renames, advice  failure handlers and max attempts; warnings
 //! releases, names         who owns a queue, and which old subscriptions stay; who can use a name
+//! neighbours              what other apps have declared
 //! notes, marks, values    what is stored: an app's notes, and which settings of a queue are declared
 //! app, cluster, report    the request, the operations, the response
 //! ```
@@ -19,6 +20,7 @@ mod deploy;
 mod drift;
 mod marks;
 mod names;
+mod neighbours;
 mod notes;
 mod orphans;
 mod releases;

@@ -1,17 +1,19 @@
-//! The jobs of a deleted schedule whose task the app lacks, as after a rename.
+//! The jobs of a schedule whose task the app lacks, as after a rename.
 //!
 //! Old workers can still finish them, and can outlast the call that deletes the schedule. So a note keeps what is needed.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use serde_json::json;
 use tonic::{Code, Status};
 
 use super::app::App;
-use super::cluster::{Cluster, refusal};
+use super::cluster::{AT_ONCE, Cluster, refusal};
 use super::notes::{Note, Notes, key_of, new_note};
 use super::report::{Report, quoted};
-use crate::core::jobs::queue::Configured;
+use crate::core::jobs::queue::{Configured, Queues};
+use crate::model::operation::Name;
 use crate::model::operation::work::filter::Filter;
 use crate::model::operation::work::limits::MAX_TOUCHED;
 use crate::model::operation::work::{
@@ -19,6 +21,8 @@ use crate::model::operation::work::{
 };
 use crate::net::proto::NewItem;
 use crate::net::proto::notice::Level;
+use crate::server::api::errors::Failure;
+use crate::server::api::queues::scopes::shortened;
 use crate::server::api::queues::times::now;
 
 /// How long a worker that has the task leaves a note, in milliseconds. A deploy step writes it before the new workers start.
@@ -53,6 +57,52 @@ pub(super) async fn delete_schedules(
     Ok(())
 }
 
+/// By name, the schedules of a queue whose keys a job of an unknown task holds: each with a spare key, and that task.
+///
+/// No worker runs the jobs of a renamed task, so they would skip each firing.
+pub(super) async fn with_spare_keys(
+    cluster: &Cluster<'_>,
+    app: &App,
+    queue: &str,
+) -> Result<BTreeMap<Arc<str>, (Schedule, String)>, Failure> {
+    let keyed = app.wanted(queue).schedules.values().filter(|it| it.item.options().key.is_some());
+    let (keyed, mut found) = (Vec::from_iter(keyed.cloned()), BTreeMap::new());
+    for some in keyed.chunks(AT_ONCE) {
+        let (some, queue) = (some.to_vec(), Name::from(queue));
+        let read = move |queues: &Queues| {
+            let with_holder = |schedule: Schedule| {
+                let ItemOptions { key, key_scope, .. } = schedule.item.options();
+                let job =
+                    queues.newest_with_key(&queue, (&key?, key_scope.as_deref()), |_| true)?;
+                let holds = job.state != State::Dead && job.content.options().topic.is_none();
+                holds.then(|| (schedule, String::from_utf8_lossy(job.content.task()).into_owned()))
+            };
+            Vec::from_iter(some.into_iter().filter_map(with_holder))
+        };
+        for (schedule, task) in cluster.read(read).await? {
+            if !task.is_empty() && !app.tasks.contains_key(&task) {
+                let (item, options) = (&schedule.item, schedule.item.options());
+                let key = options
+                    .key
+                    .as_ref()
+                    .map(|key| shortened(&format!("{}{key}", spare_prefix(item))));
+                let item = Content::with_options(
+                    0,
+                    &ItemOptions { key, ..options },
+                    item.headers(),
+                    item.body(),
+                );
+                found.insert(schedule.name.clone(), (Schedule { item, ..schedule }, task));
+            }
+        }
+    }
+    Ok(found)
+}
+
+fn spare_prefix(item: &Content) -> String {
+    format!("{}:", String::from_utf8_lossy(item.task()))
+}
+
 /// None if the app has its task, or none of its jobs can matter.
 fn note_of(
     old: &Schedule,
@@ -82,7 +132,10 @@ fn note_of(
 
 /// Whether they agree in all that a rename keeps.
 fn is_alike(one: &Schedule, other: &Schedule) -> bool {
-    let names = |it: &Schedule| (it.item.options().group, it.item.options().key);
+    let names = |it: &Schedule| {
+        let ItemOptions { group, key, .. } = it.item.options();
+        (group, key.map(|key| key.strip_prefix(&spare_prefix(&it.item)).unwrap_or(&key).to_owned()))
+    };
     (&one.cron, &one.zone, one.item.body()) == (&other.cron, &other.zone, other.item.body())
         && names(one) == names(other)
 }
@@ -122,7 +175,7 @@ pub(super) async fn settle(
         if last.state == State::Leased {
             return Ok(false);
         } else if let Some(successor) = successor.filter(|_| !has_saved) {
-            if !make_up(cluster, note, successor).await? {
+            if !make_up(cluster, note, last, successor).await? {
                 return Ok(false);
             }
             ids.insert(last.id);
@@ -156,10 +209,20 @@ pub(super) async fn settle(
 }
 
 /// Sends the successor's job for the last firing. Says whether that has found room.
-async fn make_up(cluster: &Cluster<'_>, note: &Note, successor: &Schedule) -> Result<bool, Status> {
-    let Schedule { item, name, .. } = successor;
-    let (queue, options) =
-        (&*note.queue, ItemOptions { due_time: Some(note.fired), ..item.options() });
+async fn make_up(
+    cluster: &Cluster<'_>,
+    note: &Note,
+    last: &Item,
+    successor: &Schedule,
+) -> Result<bool, Status> {
+    let (Schedule { item, name, .. }, queue) = (successor, &*note.queue);
+    let (old, mut options) = (last.content.options(), item.options());
+    options.due_time = Some(note.fired);
+    // The job that it replaces would skip it.
+    let scopes = old.key_scope.as_ref().zip(options.key_scope.as_ref());
+    if old.key == options.key && scopes.is_none_or(|(one, other)| one == other) {
+        (options.key, options.key_scope, options.replace) = (None, None, None);
+    }
     // As at a firing, the key that an earlier one has kept must not skip it.
     if let Some(key) = options.key.as_deref() {
         let scope = options.key_scope.as_deref().map(Box::from);

@@ -8,13 +8,14 @@ use tonic::{Code, Status};
 
 use super::app::App;
 use super::cluster::{AT_ONCE, Actual, Cluster, refusal};
-use super::marks;
 use super::notes::{self, Notes, key_of, new_note};
-use super::report::quoted;
+use super::report::{Report, quoted};
 use super::values::{self, Values};
+use super::{marks, orphans};
 use crate::core::jobs::queue::Configured;
 use crate::model::operation::work::{JobOp, Schedule};
 use crate::net::proto::NewItem;
+use crate::net::proto::notice::Level;
 use crate::server::callers::Right;
 
 /// By queue, the operations that found no room, and why the first did not.
@@ -44,14 +45,28 @@ pub(super) async fn store(
     cluster: &Cluster<'_>,
     app: &App,
     queues: &[String],
+    report: &mut Report,
 ) -> Result<(Refused, Vec<String>), Status> {
     let targets = queues.iter().filter_map(|it| implied_dead_queue(app, it).map(str::to_owned));
     let mut actual = cluster.look(targets.collect(), false).await?;
     actual.extend(cluster.look(queues.to_vec(), true).await?);
     let (mut settings, mut rest) = (Vec::new(), Vec::new());
     for queue in queues {
-        let present = actual.get(queue);
-        for work in app.wanted(queue).operations(queue).filter(|it| !is_in_force(it, present)) {
+        let spared = orphans::with_spare_keys(cluster, app, queue).await?;
+        for mut work in app.wanted(queue).operations(queue) {
+            if let JobOp::SetSchedule { schedule, .. } = &mut work
+                && let Some((spare, task)) = spared.get(&schedule.name)
+            {
+                report.say_once(
+                    [queue, &schedule.name],
+                    Level::Warning,
+                    why_spare(queue, spare, task),
+                );
+                *schedule = spare.clone();
+            }
+            if is_in_force(&work, actual.get(queue)) {
+                continue;
+            }
             let list = if matches!(work, JobOp::Set { .. }) { &mut settings } else { &mut rest };
             list.push((queue, work));
         }
@@ -78,6 +93,15 @@ pub(super) async fn store(
     mark(cluster, app, queues).await?;
     counts.retain(|queue, count| refused.get(*queue).is_none_or(|(all, _)| all.len() < *count));
     Ok((refused, counts.into_keys().cloned().collect()))
+}
+
+fn why_spare(queue: &str, schedule: &Schedule, task: &str) -> String {
+    let key = schedule.item.options().key.unwrap_or_default();
+    let [name, queue, key, task] = [&schedule.name, queue, &key, task].map(quoted);
+    format!(
+        "schedule {name} of queue {queue} uses the key {key} for now, because the task {task}, which this app lacks, holds its \
+         own. Once that task has no job left, the next declaration returns to the declared key"
+    )
 }
 
 /// One refusal stands for the rest of its kind, so that a thousand schedules do not cost a thousand operations in each round.

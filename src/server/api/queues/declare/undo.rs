@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use tonic::{Code, Status};
 
-use super::advice::{self, Neighbour};
 use super::app::App;
 use super::cluster::{Cluster, refusal};
+use super::neighbours::{Neighbours, owner};
 use super::notes::{self, Note};
 use super::releases::{Releases, covers};
 use super::report::{Report, quoted};
@@ -29,7 +29,7 @@ pub(super) struct Undo<'a> {
     releases: &'a Releases<'a>,
     /// The app's subscriptions that are not in force. Like the next, they are read when the first subscription would go.
     waiting: Option<BTreeSet<&'a str>>,
-    neighbours: Option<Vec<Neighbour>>,
+    neighbours: Option<Neighbours>,
     /// The ids of the notes that are done.
     pub(super) done: Vec<u64>,
     /// Whether anything was removed. That can have made room.
@@ -119,14 +119,13 @@ impl<'a> Undo<'a> {
         report: &mut Report,
     ) -> Result<(), Status> {
         if self.neighbours.is_none() {
-            self.neighbours = Some(advice::neighbours(self.cluster, self.releases.notes).await?);
+            self.neighbours = Some(Neighbours::of(self.cluster, self.app).await?);
         }
         let (name, topic) = (quoted(queue), quoted(pattern.as_str()));
-        let mut neighbours = self.neighbours.iter().flatten();
-        if let Some(other) =
-            neighbours.find(|it| it.queue == queue && it.pattern == pattern.as_str())
+        let others = self.neighbours.as_ref().map(|it| &it.subscriptions);
+        if let Some(app) =
+            others.and_then(|it| owner(it, queue, pattern.as_str())).map(|it| quoted(it))
         {
-            let app = quoted(&other.app);
             let text = format!("queue {name} stays subscribed to {topic} for the app {app}");
             report.say_once([queue, pattern.as_str()], Level::Warning, text);
             return Ok(());

@@ -56,7 +56,7 @@ pub(super) async fn renew(
     if let Some(releases) = releases.as_ref().filter(|_| trouble.is_none()) {
         trouble = releases.notes.write(cluster, notes_of(app, releases, &due, &actual)).await?;
     }
-    let (mut refused, changed) = store::store(cluster, app, &due).await?;
+    let (mut refused, changed) = store::store(cluster, app, &due, report).await?;
     let mut unsettled = BTreeSet::new();
     if let Some(releases) = releases.as_ref().filter(|_| trouble.is_none()) {
         unsettled.extend(due.iter().filter(|it| releases.is_early() || releases.is_contested(it)));
@@ -66,7 +66,8 @@ pub(super) async fn renew(
             .write(cluster, changed.iter().map(|it| note_of_queue(app, it)).collect())
             .await?;
         if clean(cluster, app, releases, &due, report).await? {
-            (refused, _) = store::store(cluster, app, &Vec::from_iter(refused.into_keys())).await?;
+            (refused, _) =
+                store::store(cluster, app, &Vec::from_iter(refused.into_keys()), report).await?;
         }
     }
     // Without its own note, a worker cannot tell who is silent, because the cluster may take those of nobody.
@@ -284,5 +285,5 @@ async fn tell_at_start(
             report.say(Level::Warning, about(&left.queue, &left.text));
         }
     }
-    Ok(advice::tell(cluster, app, releases.map(|it| it.notes), report).await?)
+    Ok(advice::tell(cluster, app, report).await?)
 }
