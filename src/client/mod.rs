@@ -76,7 +76,7 @@ pub use queues::{
     ReceiveOptions, Received, Release, Results, ResultsOf, Save, Saved, Schedule, Selection,
     Signal, SignalWait, Signalled, Subscription, Target, WaitState,
 };
-pub(crate) use queues::{grouped, is_removed_first, publish_request, push_request};
+pub(crate) use queues::{is_removed_first, publish_request, push_request};
 pub use test_server::{Sent, TestServer};
 pub(crate) use worker::{BATCH, LABEL};
 pub use worker::{

@@ -78,6 +78,14 @@ pub(crate) fn shown_json(json: String) -> String {
     shown
 }
 
+/// Such as `5,000`.
+pub(crate) fn grouped(number: u64) -> String {
+    match number {
+        ..1_000 => number.to_string(),
+        _ => format!("{},{:03}", grouped(number / 1_000), number % 1_000),
+    }
+}
+
 /// A file without the byte order mark that some editors begin it with.
 pub(crate) fn without_bom(file: &[u8]) -> &[u8] {
     file.strip_prefix("\u{feff}".as_bytes()).unwrap_or(file)

@@ -35,7 +35,6 @@ pub use self::overrides::Overrides;
 pub(super) use self::receive::Unanswered;
 pub use self::release::Release;
 pub use self::save::{ChildResult, Results, ResultsOf, Save};
-pub(crate) use self::saved::grouped;
 pub use self::saved::{Children, JobFailure, JobId, Progress, Saved, Target};
 pub use self::schedules::{NewSchedule, Schedule};
 pub use self::settings::{Policy, QueueInfo, QueueUpdate, Rate};

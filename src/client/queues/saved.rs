@@ -3,6 +3,7 @@
 use std::fmt;
 
 use super::{Cause, Signal, SignalWait, given};
+use crate::model::text::grouped;
 use crate::net::proto::{self, item_filter};
 
 /// Names one job.
@@ -153,14 +154,6 @@ impl fmt::Display for Progress {
             Some(percent) => write!(f, " of {} ({percent}%)", grouped(self.total)),
             None => Ok(()),
         }
-    }
-}
-
-/// Such as `5,000`.
-pub(crate) fn grouped(number: u64) -> String {
-    match number {
-        ..1_000 => number.to_string(),
-        _ => format!("{},{:03}", grouped(number / 1_000), number % 1_000),
     }
 }
 

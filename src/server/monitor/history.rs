@@ -111,7 +111,7 @@ fn keep<T>(values: &mut VecDeque<T>, value: T) {
 }
 
 /// The time in milliseconds since 1970.
-pub(super) fn wall_clock() -> u64 {
+pub(crate) fn wall_clock() -> u64 {
     milliseconds(SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default())
 }
 

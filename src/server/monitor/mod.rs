@@ -13,7 +13,9 @@
 //! own_status a replica's report as `Status` answers it
 //! holder     which queue holds the memory or the disk
 //! resources  which prefixes and callers hold what can run short
-//! diagnosis  what is wrong with the cluster, for the page and `ftqueue status`
+//! diagnosis  what is wrong with the cluster and its queues, for the console and the commands
+//! findings   what that needs to know of each queue
+//! last_hour  recent deaths, counted
 //! events     what happened lately
 //! bursts     deaths and ended leases, as few such events
 //! deaths     dead items by their errors
@@ -28,9 +30,11 @@ mod bursts;
 mod deaths;
 pub(crate) mod diagnosis;
 mod events;
+mod findings;
 mod grace;
 mod history;
 mod holder;
+mod last_hour;
 mod letters;
 mod overview;
 mod own_status;
@@ -53,7 +57,7 @@ use tokio::sync::{Mutex, OwnedMutexGuard};
 use tokio::time::{MissedTickBehavior, interval};
 
 pub(crate) use self::grace::Grace;
-pub(crate) use self::history::Slowest;
+pub(crate) use self::history::{Slowest, wall_clock};
 pub(crate) use self::own_status::{has_differed, own_status, own_usage};
 pub(crate) use self::resources::{LARGEST, list_resources};
 pub(crate) use self::tasks::{TaskMetrics, list_tasks, task_metrics};

@@ -1,11 +1,13 @@
 //! The cluster at a glance. Its cost does not grow with the number of queues.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::diagnosis::diagnose;
+use super::diagnosis::queues::{as_list, fresh_losses};
+use super::findings::is_listed;
 use super::history::{milliseconds, wall_clock};
 use super::own_status::own_status;
 use super::traffic::Flow;
@@ -13,7 +15,9 @@ use super::viewer::Viewer;
 use super::watch::Watch;
 use crate::core::jobs::queue::{LONGEST, QueueFacts, Queues};
 use crate::model::operation::Name;
-use crate::net::proto::{GetOverviewResponse, QueueStatus, Resource, Totals};
+use crate::net::proto::{
+    GetOverviewResponse, QueueAction, QueueFinding, QueueStatus, Resource, Totals,
+};
 use crate::server::callers::Right;
 use crate::server::runtime::{Readiness, Refusal};
 
@@ -35,8 +39,12 @@ impl Watch {
         prefix: &str,
         limit: usize,
         of_callers: Vec<Resource>,
+        losses: &[QueueAction],
     ) -> Result<GetOverviewResponse, Refusal> {
-        let (queues, more_queues) = self.notable(viewer, prefix, limit).await?;
+        let (candidates, has_others) = self.candidates(viewer, prefix, limit).await?;
+        let more_queues = has_others || candidates.len() > limit;
+        let (queues, queue_findings) =
+            self.notable(viewer, prefix, limit, candidates, losses).await?;
         let (totals, report) = (self.totals(viewer).await?, self.replica.report().await?);
         let (reason, why_not) = match &report.readiness {
             Readiness::Ready => ("", ""),
@@ -74,6 +82,7 @@ impl Watch {
             more_queues,
             events: self.events.with_cluster(sees),
             findings: findings.into_iter().map(Into::into).collect(),
+            queue_findings,
         })
     }
 
@@ -105,13 +114,13 @@ impl Watch {
         })
     }
 
-    /// The queues that most deserve a look, and whether there are others.
-    async fn notable(
+    /// The queues that can be among the notable ones, and whether there are others.
+    async fn candidates(
         &mut self,
         viewer: &Viewer,
         prefix: &str,
         limit: usize,
-    ) -> Result<(Vec<QueueStatus>, bool), Refusal> {
+    ) -> Result<(Vec<QueueFacts>, bool), Refusal> {
         let (count, _) = self.replica.read(Queues::totals).await?;
         let are_many = count > FEW as u64 && prefix.is_empty() && viewer.sees_all();
         let (mut all, more) =
@@ -128,14 +137,40 @@ impl Watch {
                 move |it: &Queues| Vec::from_iter(names.iter().filter_map(|name| it.facts(name)));
             all.extend(self.replica.read(read).await?);
         }
-        let now = Instant::now();
-        let mut statuses: Vec<_> =
-            all.iter().map(|facts| self.status(viewer, facts, now)).collect();
-        statuses.sort_by_key(|status| Reverse(rank(status)));
-        statuses.truncate(limit);
+        Ok((all, more))
+    }
+
+    /// Those that most deserve a look, and their findings. The gravest finding decides, then the length, then the traffic.
+    async fn notable(
+        &mut self,
+        viewer: &Viewer,
+        prefix: &str,
+        limit: usize,
+        mut all: Vec<QueueFacts>,
+        losses: &[QueueAction],
+    ) -> Result<(Vec<QueueStatus>, Vec<QueueFinding>), Refusal> {
+        let (blocked, now) = (self.blocked_schedules(viewer, &all).await?, Instant::now());
+        let losses = Vec::from_iter(fresh_losses(losses, wall_clock()));
+        let lost: BTreeMap<_, _> = losses.iter().map(|it| (&*it.queue, it.rank)).collect();
+        all.sort_by_cached_key(|facts| {
+            let mut queue = self.status(viewer, facts, now);
+            // Only the chosen queues are worth a search for their letters. Until then, all that died lately count.
+            if facts.summary.texts.as_ref().is_some_and(|it| it.dead_queue.is_some()) {
+                queue.dead_letters = self.died_lately(&facts.summary.name);
+            }
+            let ranks = self.findings(facts, &queue, &blocked).into_iter().map(|it| it.rank);
+            let traffic = (queue.in_per_second + queue.out_per_second) * 1_000.0;
+            let items: u64 = facts.summary.counts.iter().sum();
+            Reverse((ranks.chain(lost.get(&*queue.name).copied()).max(), items, traffic as u64))
+        });
+        all.truncate(limit);
+        let mut statuses = Vec::from_iter(all.iter().map(|facts| self.status(viewer, facts, now)));
         self.complete(&mut statuses).await?;
         self.add_letters(viewer, &mut statuses).await?;
-        Ok((statuses, more || all.len() > limit))
+        let found =
+            all.iter().zip(&statuses).flat_map(|(facts, it)| self.findings(facts, it, &blocked));
+        let findings = as_list(found.chain(losses).filter(|it| is_listed(it, prefix)).collect());
+        Ok((statuses, findings))
     }
 
     /// The queues that led by items, dead items, waiting time or holding time when all were last looked at.
@@ -153,14 +188,4 @@ impl Watch {
         self.leaders = Some((names.clone(), Instant::now() + pause));
         Ok(names)
     }
-}
-
-/// Higher ranks are listed first. Trouble that goes on counts for more than dead items, which can be old.
-fn rank(queue: &QueueStatus) -> (bool, bool, u64, u64) {
-    let stands = !queue.hindrance.is_empty() && queue.ready > 0 || queue.blocked_group.is_some();
-    let is_in_trouble =
-        stands || queue.stall.is_some() || queue.at_limit || queue.failed_per_second > 0.0;
-    let traffic = (queue.in_per_second + queue.out_per_second) * 1_000.0;
-    let items = queue.ready + queue.leased + queue.delayed + queue.dead;
-    (is_in_trouble || queue.dead > 0, is_in_trouble, items, traffic as u64)
 }

@@ -2,13 +2,14 @@
 
 use std::time::Instant;
 
+use super::diagnosis::queues::{gravest_first, removal};
 use super::history::{History, wall_clock};
 use super::letters::DEPTH;
 use super::viewer::Viewer;
 use super::watch::Watch;
 use crate::core::jobs::queue::Queues;
 use crate::model::operation::Name;
-use crate::net::proto::{DeadLetters, GetQueueReportResponse};
+use crate::net::proto::{DeadLetters, GetQueueReportResponse, QueueAction};
 use crate::server::callers::Right;
 use crate::server::runtime::Refusal;
 
@@ -21,6 +22,7 @@ impl Watch {
         &mut self,
         viewer: &Viewer,
         queue: &Name,
+        last_loss: Option<&QueueAction>,
     ) -> Result<Option<GetQueueReportResponse>, Refusal> {
         let name = queue.clone();
         let read = move |queues: &Queues| Some((queues.facts(&name)?, queues.available(&name)));
@@ -35,6 +37,9 @@ impl Watch {
         };
         self.add_letters(viewer, std::slice::from_mut(&mut status)).await?;
         let dead_letters = self.dead_letters(viewer, queue).await?;
+        let blocked = self.blocked_schedules(viewer, std::slice::from_ref(&facts)).await?;
+        let mut findings = self.findings(&facts, &status, &blocked);
+        findings.extend(last_loss.map(|it| removal(it, wall_clock())));
         let none = History::default();
         let history = self.tracks.get(queue).map_or(&none, |track| &track.history);
         Ok(Some(GetQueueReportResponse {
@@ -46,6 +51,7 @@ impl Watch {
             dead_examined,
             available,
             dead_letters,
+            findings: gravest_first(findings),
             events: self.events.about(|name| name == queue),
         }))
     }

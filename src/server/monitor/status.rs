@@ -2,13 +2,15 @@
 
 use std::time::{Duration, Instant};
 
+use super::diagnosis::queues::{as_list, fresh_losses};
+use super::findings::is_listed;
 use super::history::{milliseconds, wall_clock};
 use super::tracks::Obstacle;
 use super::viewer::Viewer;
 use super::watch::Watch;
 use crate::core::jobs::queue::{Hindrance, QueueFacts, Queues, Stall};
 use crate::model::operation::Name;
-use crate::net::proto::{self, BlockedGroup, ListQueueStatusesResponse, QueueStatus};
+use crate::net::proto::{self, BlockedGroup, ListQueueStatusesResponse, QueueAction, QueueStatus};
 use crate::server::callers::Right;
 use crate::server::runtime::Refusal;
 
@@ -48,15 +50,15 @@ fn stall((stall, item_id): (Stall, u64)) -> proto::Stall {
             "other_code",
             "a worker with other code",
             "Their arguments or saved steps do not fit the code of the workers that got them. Finish the deploy, or start a \
-             worker with the code that they began with. If `ftqueue peek` shows a malformed value instead, cancel that job. \
+             worker with the code that they began with. If 'ftqueue peek' shows a malformed value instead, cancel that job. \
              Most fail after a day. Until then, one without sleeps or signals holds up its group.",
         ],
         Stall::UnknownTask => [
             "unknown_task",
             "a worker that has their task",
             "Finish the deploy, or start such a worker. If a rollback has removed their task or subscriber, free their groups with \
-             `ftqueue cancel QUEUE ID`. A failure handler that was removed holds up the retry of its job: turn it off with \
-             `ftqueue set QUEUE --no-on-failure TASK`, and end it with `ftqueue cancel QUEUE --task TASK.on_failure --waiting`.",
+             'ftqueue cancel QUEUE ID'. A failure handler that was removed holds up the retry of its job: turn it off with \
+             'ftqueue set QUEUE --no-on-failure TASK', and end it with 'ftqueue cancel QUEUE --task TASK.on_failure --waiting'.",
         ],
         Stall::Checkpoint => [
             "checkpoint_space",
@@ -66,7 +68,7 @@ fn stall((stall, item_id): (Stall, u64)) -> proto::Stall {
         Stall::Children => [
             "children_space",
             "space for their children",
-            "They go on as other children end. Check that the children's queue has workers. The job's error in `ftqueue peek` \
+            "They go on as other children end. Check that the children's queue has workers. The job's error in 'ftqueue peek' \
              tells whether that queue's limit or the cluster's memory is too small.",
         ],
     };
@@ -75,7 +77,7 @@ fn stall((stall, item_id): (Stall, u64)) -> proto::Stall {
 }
 
 impl Watch {
-    /// A page of queues by name.
+    /// A page of queues by name. Its findings include these `losses`.
     ///
     /// # Errors
     /// If the replica stops.
@@ -85,6 +87,7 @@ impl Watch {
         prefix: &str,
         after: Option<String>,
         most: usize,
+        losses: &[QueueAction],
     ) -> Result<ListQueueStatusesResponse, Refusal> {
         let (facts, more) = self.list(viewer, prefix, after, most).await?;
         let mut queues: Vec<_> =
@@ -93,7 +96,17 @@ impl Watch {
         self.add_letters(viewer, &mut queues).await?;
         let next_after =
             queues.last().filter(|_| more).map(|it| it.name.clone()).unwrap_or_default();
-        Ok(ListQueueStatusesResponse { queues, next_after, serving: self.serves_since.is_some() })
+        let blocked = self.blocked_schedules(viewer, &facts).await?;
+        let found =
+            facts.iter().zip(&queues).flat_map(|(facts, it)| self.findings(facts, it, &blocked));
+        let found = found.chain(fresh_losses(losses, wall_clock()));
+        let findings = as_list(found.filter(|it| is_listed(it, prefix)).collect());
+        Ok(ListQueueStatusesResponse {
+            queues,
+            next_after,
+            serving: self.serves_since.is_some(),
+            findings,
+        })
     }
 
     /// Up to `most` queues by name, and whether more follow.

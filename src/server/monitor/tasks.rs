@@ -187,7 +187,8 @@ pub(crate) async fn list_tasks(
             remove_errors(&mut status);
         }
         let dead_letters = letters.get(&queue).and_then(|it| it.get(&task)).copied().unwrap_or(0);
-        TaskStatus { queue, task, ready, leased, delayed, dead, dead_letters, ..status }
+        let failing = failing_tenths(&status).is_some();
+        TaskStatus { queue, task, ready, leased, delayed, dead, dead_letters, failing, ..status }
     };
     let mut tasks: Vec<_> = stored.into_iter().map(status).collect();
     tasks.sort_by_key(|task| Reverse(rank(task)));
@@ -209,16 +210,26 @@ fn remove_errors(TaskStatus { figures, changes, .. }: &mut TaskStatus) {
     }
 }
 
-/// Higher ranks are listed first. They are coarse, so that rows stay in place while somebody reads them.
-/// A task that fails leads by the tenths of its attempts that do, whether that is new or not.
-fn rank(task: &TaskStatus) -> (Option<u64>, bool, bool, bool) {
+/// The attempts that were done and that failed: since it began to fail more often, or else in the whole window.
+fn attempts(task: &TaskStatus) -> (u64, u64) {
     let change = task.changes.iter().find(|change| change.kind == "failing");
     let figures = change.map_or(&task.figures, |it| &it.after);
-    let (done, failed) = figures.as_ref().map_or((0, 0), |it| (it.done, it.failed));
-    let is_failing = change.is_some() || failed >= FEWEST_FAILURES && failed > done / 9;
-    let tenths = is_failing.then(|| 10 * failed / (done + failed).max(1));
+    figures.as_ref().map_or((0, 0), |it| (it.done, it.failed))
+}
+
+/// How many tenths of its attempts fail. None unless it is said to fail, whether that is new or not.
+fn failing_tenths(task: &TaskStatus) -> Option<u64> {
+    let (done, failed) = attempts(task);
+    let is_new = task.changes.iter().any(|change| change.kind == "failing");
+    let is_failing = is_new || failed >= FEWEST_FAILURES && failed > done / 9;
+    is_failing.then(|| 10 * failed / (done + failed).max(1))
+}
+
+/// Higher ranks are listed first. They are coarse, so that rows stay in place while somebody reads them.
+fn rank(task: &TaskStatus) -> (Option<u64>, bool, bool, bool) {
+    let (done, failed) = attempts(task);
     (
-        tenths,
+        failing_tenths(task),
         !task.changes.is_empty(),
         failed > done / 9,
         failed > 0 || task.dead + task.dead_letters > 0,

@@ -18,10 +18,9 @@ use crate::cli::queues::common::output::{jobs, named, tell};
 use crate::cli::queues::flags::filter::{FilterArguments, Simple};
 use crate::client::{
     CallError, Cause, Change, Filter, FlowAction, FlowChange, ItemState, Job, Signal, Target,
-    grouped,
 };
 use crate::model::operation::work::limits::HANDLER;
-use crate::model::text::{shown, shown_apart};
+use crate::model::text::{grouped, shown, shown_apart};
 use crate::net::proto::{GetQueueReportRequest, ListTasksRequest};
 
 /// For how many of the ids on a command line a hint is looked up.

@@ -57,6 +57,7 @@ pub use observe::holders::{HeldFor, Holder};
 pub(crate) use observe::lookup::{Lookup, Pattern};
 pub(crate) use observe::on_disk::Growth;
 pub use observe::shares::{Share, Shares};
+pub(crate) use observe::silent::{KeyHolder, SilentSchedule};
 pub use observe::stats::{LONGEST, QueueLength, QueueStats};
 pub use observe::tasks::TaskCounts;
 pub(crate) use observe::tree::{Slice, Walk};

@@ -10,7 +10,8 @@ use crate::model::operation::{Name, QueueId, is_internal};
 use crate::net::proto::{ListActionsResponse, QueueAction};
 use crate::server::callers::Right;
 use crate::server::journal::Rank;
-use crate::server::monitor::Viewer;
+use crate::server::monitor::diagnosis::queues::removal;
+use crate::server::monitor::{Viewer, wall_clock};
 use crate::server::runtime::{Handle, Refusal};
 
 /// How many losses an answer has.
@@ -28,8 +29,19 @@ pub(super) async fn list(
     };
     let losses = actions.iter().filter(|it| it.loss).take(LOSSES).cloned().collect();
     let more = actions.len() > most;
+    let deletion = actions.first().filter(|it| it.queue == queue && it.kind == "deleted");
+    let deletion = deletion.map(|it| removal(it, wall_clock()));
     actions.truncate(most);
-    Ok(ListActionsResponse { actions, losses, more, enabled: true })
+    Ok(ListActionsResponse { actions, losses, more, enabled: true, deletion })
+}
+
+/// The last purges and deletions of jobs, newest first, for the findings.
+pub(super) async fn losses(
+    replica: &Handle,
+    viewer: &Viewer,
+    queue: &str,
+) -> Result<Vec<QueueAction>, Refusal> {
+    Ok(list(replica, viewer, queue, 0).await?.losses)
 }
 
 /// Whether a viewer may see the deleted queue that had this name and this id.

@@ -37,6 +37,8 @@ const MOST: u32 = 1_000;
 const PER_QUEUE: usize = 512;
 const REPORT: usize = 128 << 10;
 const WORKERS: usize = 1 << 20;
+/// The same for the findings of a queue in a list.
+const FINDINGS: usize = 512;
 /// The same for all tasks.
 const TASKS: usize = 1 << 20;
 /// The same for the errors of dead letters, in up to five queues.
@@ -139,13 +141,18 @@ impl monitor_server::Monitor for Service {
         let limit = size("limit", *limit, 50)?;
         let answer = async {
             let of_callers = self.shares.report(LARGEST, None);
-            let overview =
-                self.monitor.look().await?.overview(&viewer, prefix, limit, of_callers).await?;
+            let losses = actions::losses(&self.replica, &viewer, "").await?;
+            let overview = self
+                .monitor
+                .look()
+                .await?
+                .overview(&viewer, prefix, limit, of_callers, &losses)
+                .await?;
             let security = self.security.report();
             let warnings = [security.warnings, security.file_errors].concat();
             Ok(GetOverviewResponse { warnings, ..overview })
         };
-        self.answer(&request, REPORT + limit * PER_QUEUE, answer).await
+        self.answer(&request, REPORT + limit * (PER_QUEUE + FINDINGS), answer).await
     }
 
     async fn list_resources(
@@ -167,9 +174,14 @@ impl monitor_server::Monitor for Service {
         let ListQueueStatusesRequest { prefix, page_size, after } = request.get_ref();
         let (most, viewer) = (size("page_size", *page_size, 100)?, viewer(&request));
         let after = Some(after.clone()).filter(|after| !after.is_empty());
-        let answer =
-            async { self.monitor.look().await?.statuses(&viewer, prefix, after, most).await };
-        self.answer(&request, most * PER_QUEUE, answer).await
+        let answer = async {
+            let losses = match after {
+                None => actions::losses(&self.replica, &viewer, "").await?,
+                Some(_) => Vec::new(),
+            };
+            self.monitor.look().await?.statuses(&viewer, prefix, after, most, &losses).await
+        };
+        self.answer(&request, most * (PER_QUEUE + FINDINGS), answer).await
     }
 
     async fn get_queue_report(
@@ -179,7 +191,10 @@ impl monitor_server::Monitor for Service {
         let queue =
             self.allowed(&request, "GetQueueReport", Right::Any, &request.get_ref().name)?;
         let viewer = viewer(&request);
-        let answer = async { self.monitor.look().await?.report(&viewer, &queue).await };
+        let answer = async {
+            let losses = actions::losses(&self.replica, &viewer, &request.get_ref().name).await?;
+            self.monitor.look().await?.report(&viewer, &queue, losses.first()).await
+        };
         let (metadata, report, extensions) =
             self.answer(&request, REPORT + DEAD_LETTERS, answer).await?.into_parts();
         Ok(Response::from_parts(metadata, report.ok_or(Failure::QueueNotHere)?, extensions))

@@ -14,6 +14,17 @@ pub(super) enum Severity {
     Ok,
 }
 
+impl Severity {
+    pub(super) const fn word(self) -> &'static str {
+        match self {
+            Self::Critical => "critical",
+            Self::Warning => "warning",
+            Self::Note => "note",
+            Self::Ok => "ok",
+        }
+    }
+}
+
 /// monitor.proto explains the fields, and lists the kinds.
 #[derive(Debug)]
 pub(crate) struct Finding {
@@ -55,12 +66,6 @@ impl fmt::Display for Finding {
 
 impl From<Finding> for proto::Finding {
     fn from(Finding { severity, kind, headline, advice }: Finding) -> Self {
-        let severity = match severity {
-            Severity::Critical => "critical",
-            Severity::Warning => "warning",
-            Severity::Note => "note",
-            Severity::Ok => "ok",
-        };
-        Self { severity: severity.to_owned(), kind: kind.to_owned(), headline, advice }
+        Self { severity: severity.word().to_owned(), kind: kind.to_owned(), headline, advice }
     }
 }

@@ -14,6 +14,7 @@
 //! resources  other limits that run short, and quotas
 //! upgrade    an upgrade that is held, or not finished
 //! advice     what holds the memory or the disk, and how to free it
+//! queues     what is wrong with single queues
 //! share, words   percentages, and pieces of sentences
 //! ```
 
@@ -28,6 +29,7 @@ mod keys;
 mod list;
 mod memory;
 mod paths;
+pub(crate) mod queues;
 mod resources;
 mod share;
 mod slowness;

@@ -2,7 +2,7 @@
 
 use bytesize::ByteSize;
 
-use crate::model::text::shown_apart;
+use crate::model::text::{grouped, shown_apart};
 use crate::model::types::{ReplicaId, in_words};
 use crate::net::proto::{Holding, Resource};
 
@@ -28,6 +28,16 @@ pub(crate) fn time(milliseconds: u64) -> String {
         7_200..172_800 => format!("{} h", seconds / 3_600),
         _ => format!("{} days", seconds / 86_400),
     }
+}
+
+/// The same in whole seconds, for what is not measured that exactly.
+pub(super) fn span(milliseconds: u64) -> String {
+    if milliseconds < 10_000 { format!("{} s", milliseconds / 1_000) } else { time(milliseconds) }
+}
+
+/// Such as "1 job" or "2,000 jobs".
+pub(super) fn jobs(count: u64) -> String {
+    format!("{} job{}", grouped(count), if count == 1 { "" } else { "s" })
 }
 
 /// Whether the resource of this name is counted in bytes.

@@ -5,6 +5,7 @@
 //! find     items that match a filter, and what they wait for
 //! job      one job, by its key or its lease
 //! facts    one queue at one moment
+//! silent   schedules that skip their firings, or are late
 //! demand   how many of its jobs could be running at once
 //! stats    all queues, in steps
 //! turns    how prefixes share the places of a bounded list
@@ -29,6 +30,7 @@ pub(super) mod lookup;
 pub(super) mod on_disk;
 mod search;
 pub(super) mod shares;
+pub(super) mod silent;
 pub(super) mod stalls;
 pub(super) mod stats;
 pub(super) mod tasks;

@@ -57,6 +57,11 @@ impl Schedules {
         self.by_try.iter().filter_map(with_schedule)
     }
 
+    /// All by their queues.
+    pub(in crate::core::jobs::queue) fn all(&self) -> impl Iterator<Item = (QueueId, &Schedule)> {
+        self.all.iter().map(|((queue, _), stored)| (*queue, &stored.schedule))
+    }
+
     /// Those of a queue whose names come after this one.
     pub(in crate::core::jobs::queue) fn of(
         &self,
