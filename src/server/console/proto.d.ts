@@ -60,7 +60,7 @@ declare namespace Queues {
 
 declare namespace Monitor {
   interface Responses { GetOverview: GetOverviewResponse; ListQueueStatuses: ListQueueStatusesResponse; GetQueueReport: GetQueueReportResponse; ListWorkers: ListWorkersResponse; ListTasks: ListTasksResponse; ListActions: ListActionsResponse; SearchQueues: SearchQueuesResponse; ListEvents: ListEventsResponse; ListResources: ListResourcesResponse }
-  interface GetOverviewResponse { time_ms: number; cluster: string; version: string; replica: number; serving: boolean; reason: string; why_not: string; serving_ms: number; majority: number; caller: CallerInfo; warnings: string[]; fullness: Fullness; replicas: ReplicaStatus[]; totals: Totals; history: History; queues: QueueStatus[]; more_queues: boolean; events: Event[]; findings: [Finding, ...Finding[]] }
+  interface GetOverviewResponse { time_ms: number; cluster: string; version: string; replica: number; serving: boolean; reason: string; why_not: string; serving_ms: number; majority: number; caller: CallerInfo; warnings: string[]; fullness: Fullness; replicas: ReplicaStatus[]; totals: Totals; history: History; queues: QueueStatus[]; more_queues: boolean; events: Event[]; findings: [Finding, ...Finding[]]; queue_findings: QueueFinding[] }
   interface CallerInfo { name: string; admin: boolean; push: boolean }
   interface Fullness { memory_bytes: number; memory_limit_bytes: number; disk_size_bytes: number; disk_free_bytes: number; disk_reserve_bytes: number; full: string; seconds_until_full?: number; idempotency_window_ms?: number }
   interface ReplicaStatus { id: number; state: string; state_ms: number; detail: string; behind: number; copy_percent?: number; disk_free_bytes?: number; disk_is_short: boolean }
@@ -72,20 +72,21 @@ declare namespace Monitor {
   interface Stall { cause: string; item_id: number; waits_for: string; advice: string }
   interface Event { time_ms: number; kind: string; text: string; queue: string; replica?: number }
   interface Finding { severity: string; kind: string; headline: string; advice: string }
-  interface ListQueueStatusesResponse { queues: QueueStatus[]; next_after: string; serving: boolean }
-  interface GetQueueReportResponse { time_ms: number; serving: boolean; queue: QueueStatus; history: History; errors: ErrorGroup[]; dead_examined: number; events: Event[]; available: number; dead_letters: DeadLetters[] }
+  interface QueueFinding { severity: string; kind: string; headline: string; advice: string; queue: string; note: string; rank: number; item_id: number; schedule: string }
+  interface ListQueueStatusesResponse { queues: QueueStatus[]; next_after: string; serving: boolean; findings: QueueFinding[] }
+  interface GetQueueReportResponse { time_ms: number; serving: boolean; queue: QueueStatus; history: History; errors: ErrorGroup[]; dead_examined: number; events: Event[]; available: number; dead_letters: DeadLetters[]; findings: QueueFinding[] }
   interface ErrorGroup { error: string; count: number; ids: number[]; pattern: string }
   interface DeadLetters { queue: string; source_queue: string; count: number; errors: ErrorGroup[]; may_retry: boolean }
   interface ListWorkersResponse { time_ms: number; serving: boolean; workers: WorkerStatus[]; partial: boolean }
   interface WorkerStatus { name: string; queues: string[]; asked_ms?: number; leased: number; items: HeldItem[] }
   interface HeldItem { queue: string; id: number; held_ms: number; attempts: number }
   interface ListTasksResponse { time_ms: number; serving: boolean; enabled: boolean; tasks: TaskStatus[]; partial: boolean; since_time_ms: number; before_time_ms: number; history_start_time_ms: number; step_ms: number; gaps: TaskGap[]; may_list_subscriptions: boolean }
-  interface TaskStatus { queue: string; task: string; ready: number; leased: number; delayed: number; dead: number; figures: TaskFigures; history: TaskHistory; changes: TaskChange[]; dead_letters: number }
+  interface TaskStatus { queue: string; task: string; ready: number; leased: number; delayed: number; dead: number; figures: TaskFigures; history: TaskHistory; changes: TaskChange[]; dead_letters: number; failing: boolean }
   interface TaskFigures { done: number; failed: number; died: number; wait_median_ms?: number; wait_p99_ms?: number; run_median_ms?: number; run_p99_ms?: number; error: string; error_count: number }
   interface TaskHistory { done: number[]; failed: number[]; wait_median_ms: number[]; wait_p99_ms: number[]; run_median_ms: number[]; run_p99_ms: number[] }
   interface TaskChange { kind: string; time_ms: number; before: TaskFigures; after: TaskFigures }
   interface TaskGap { start_time_ms: number; end_time_ms: number; late: boolean }
-  interface ListActionsResponse { actions: QueueAction[]; losses: QueueAction[]; more: boolean; enabled: boolean }
+  interface ListActionsResponse { actions: QueueAction[]; losses: QueueAction[]; more: boolean; enabled: boolean; deletion?: QueueFinding }
   interface QueueAction { kind: string; queue: string; queue_id: number; count: number; detail: string; caller: string; address: string; time_ms: number; late: boolean; sequence: number; first_position: string; last_position: string; first_id: number; next_id: number; loss: boolean }
   interface SearchQueuesResponse { hits: SearchHit[]; next_page_token: string; partial: boolean; history_time_ms: number; serving: boolean }
   interface SearchHit { queue: string; field: string; stored: number; id: number; state: string; time_ms: number }
