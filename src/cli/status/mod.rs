@@ -1,11 +1,9 @@
 //! `ftqueue status`: how a cluster is, by what all its replicas say.
 
 mod balancers;
+mod findings;
 pub(super) mod json;
-mod pauses;
-mod queues;
 pub(super) mod resources;
-mod schedules;
 mod security;
 mod space;
 pub(super) mod table;
@@ -18,11 +16,10 @@ use serde_json::json;
 use tokio::task::JoinSet;
 use tonic::Code;
 
-use self::pauses::Pauses;
+use self::findings::Findings;
 use super::exit::Exit;
 use super::flags::credentials::CredentialArguments;
 use super::output::screen::wrapped;
-use super::queues::lookup::motion::keeps_failing;
 use crate::client::{Client, ClientOptions, Credentials, Endpoint, Failure, FailureCause, Link};
 use crate::model::text::{shown, shown_json};
 use crate::net::proto::StatusResponse;
@@ -50,7 +47,8 @@ answer at slightly different moments.
 
 It warns from 80% of any other limit or quota too, and names the prefix or caller that holds the most. `ftqueue usage` shows all.
 
-It also names blocked schedules, full queues, and queues whose jobs fail or wait for a pause to end, a worker, other code, or space.
+Then come the findings about queues, the gravest first, as the web console has them: full queues, jobs that fail, die or wait, \
+blocked schedules, pauses, and recent purges.
 
 --verbose adds sizes, views, log positions and suspicions. `delivered`, `committed` and `durable` are numbers of log entries, \
 each of which is a view or many operations. `sequence` is the number of the last operation that was executed.
@@ -95,17 +93,14 @@ pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
     let obstacle = asked.iter().find_map(obstacle);
     let is_proxied = asked.iter().all(|(_, it)| it.as_ref().is_err_and(Failure::is_foreign));
     let source = asked.iter().find(|(_, answer)| answer.as_ref().is_ok_and(|it| it.serving));
-    let (queues, pauses, (blocked, unsearched)) = match source {
+    let findings = match source {
         Some((endpoint, Ok(replica))) => {
             let options = ClientOptions::default().without_release_check().timeout(TIMEOUT);
             let client =
                 Client::new([endpoint.clone()], options.credentials(arguments.credentials.get()));
-            let queues = queues::ask(&client).await;
-            let pauses = Pauses::ask(&client, if arguments.json { &[] } else { &queues }).await;
-            let schedules = schedules::ask(&client, replica, &queues).await;
-            (queues, pauses, schedules)
+            Findings::ask(&client, replica).await
         }
-        _ => Default::default(),
+        _ => Findings::default(),
     };
     let answers: Vec<Answer> =
         asked.into_iter().map(|(at, answer)| (at.to_string(), answer.map_err(why))).collect();
@@ -116,19 +111,12 @@ pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
     let mut out = io::stdout().lock();
     if arguments.json {
         let replicas: Vec<_> = answers.iter().map(json::object).collect();
-        let all = json!({
+        let mut all = json!({
             "majority_serves": majority,
             "replicas": replicas,
-            "stalls": queues::stall_objects(&queues),
-            "full_queues": queues::names(&queues, queues::is_full),
-            "paused_queues": queues::names(&queues, queues::holds_jobs_back),
-            "failing_queues": queues::names(&queues, keeps_failing),
-            "queues_with_dead_jobs": queues::names(&queues, queues::has_dead_jobs),
-            "queues_without_workers": queues::names(&queues, queues::lacks_workers),
-            "blocked_schedules": schedules::objects(&blocked),
-            "unsearched_queues": unsearched,
             "upgrade": json::upgrade(&answers),
         });
+        findings.fields().into_iter().for_each(|(key, value)| all[key] = value);
         writeln!(out, "{}", shown_json(all.to_string()))?;
     } else {
         let mut paragraphs: Vec<_> =
@@ -140,8 +128,7 @@ pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
             paragraphs.splice(..usize::from(told(&answers).next().is_none()), [obstacle]);
         }
         paragraphs.extend(security::cannot_start(&answers));
-        paragraphs.extend(queues::paragraphs(&queues, |held| pauses.cures(held)));
-        paragraphs.extend(schedules::paragraphs(&blocked, unsearched));
+        paragraphs.extend(findings.paragraphs());
         paragraphs.iter().try_for_each(|it| writeln!(out, "{}\n", wrapped(it)))?;
         let table = if arguments.verbose { table::wide(&answers) } else { table::narrow(&answers) };
         let table = table.trim_fmt();

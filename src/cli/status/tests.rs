@@ -1,7 +1,7 @@
-//! What `status` shows of each replica, and of queues.
+//! What `status` shows of each replica.
 
-use super::{Pauses, queues, security, space, table};
-use crate::net::proto::{QueueStatus, Security, Usage};
+use super::{security, space, table};
+use crate::net::proto::{Security, Usage};
 use crate::server::monitor::diagnosis::tests::cluster;
 
 #[test]
@@ -42,29 +42,6 @@ fn a_broken_file_warns_against_a_restart() {
     let broken = Security { file_errors: vec!["callers.toml".into()], ..Security::default() };
     answers[1].1.as_mut().unwrap().security = Some(broken);
     assert!(security::cannot_start(&answers).unwrap().contains("at replica 1. Correct"));
-}
-
-#[test]
-fn a_queue_is_named_once_its_jobs_have_had_no_worker_for_long() {
-    let queue = |name: &str, hindrance: &str, age: Option<u64>, asked: Option<u64>| QueueStatus {
-        name: name.into(),
-        hindrance: hindrance.into(),
-        oldest_ms: age.map(|minutes| minutes * 60_000),
-        asked_ms: asked.map(|minutes| minutes * 60_000),
-        ..QueueStatus::default()
-    };
-    let all = [
-        queue("forgotten", "no_worker", Some(10), None),
-        queue("left", "no_worker", Some(60), Some(10)),
-        queue("new", "no_worker", Some(9), None),
-        queue("deployed", "no_worker", Some(60), Some(1)),
-        queue("integers", "no_worker", None, None),
-        queue("letters", "dead_letters", Some(60), None),
-        queue("paused", "paused", Some(60), None),
-    ];
-    assert_eq!(queues::names(&all, queues::lacks_workers), ["forgotten", "left"]);
-    let text = queues::paragraphs(&all, |held| Pauses::default().cures(held)).concat();
-    assert!(text.starts_with("Jobs of forgotten and left have waited for 10"), "{text}");
 }
 
 #[test]

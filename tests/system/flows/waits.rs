@@ -39,6 +39,27 @@ async fn a_signal_from_the_shell_counts_once_and_names_its_sender() {
 }
 
 #[tokio::test]
+async fn a_job_that_waits_for_a_signal_is_not_shown_as_delayed() {
+    let (cluster, client) = start().await;
+    let words_of = |line: &str| Vec::from_iter(line.split_whitespace().map(str::to_owned));
+    let rows = |line: &str| Vec::from_iter(ok(&cluster, &words(line)).lines().map(words_of));
+    client
+        .send_jobs("q", [NewJob::new("later").delay(HOUR), "a".into(), "b".into()])
+        .await
+        .unwrap();
+    assert_eq!(rows("queues")[0][3..5], ["delayed", "dead"]);
+    for _ in 0..2 {
+        let save = Save::new(take(&client, "q").await.lease, 1);
+        client.save(save.wait_for("approval", None)).await.unwrap();
+    }
+    let table = rows("queues");
+    assert_eq!([&table[0][3..5], &table[1][3..5]], [["delayed", "suspended"], ["1", "2"]]);
+    let state = |id| rows(&format!("peek q --id {id}"))[1][1].clone();
+    assert_eq!([1, 2].map(state), ["delayed", "suspended"]);
+    assert_eq!(json(&cluster, &["queues"])[0]["delayed"], 3);
+}
+
+#[tokio::test]
 async fn the_history_names_the_signals_that_a_job_has_not_read() {
     let (cluster, client) = start().await;
     client.send_jobs("q", ["none", "one", "two"].map(NewJob::new)).await.unwrap();

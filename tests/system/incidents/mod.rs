@@ -5,6 +5,7 @@ mod damage;
 mod events;
 mod exports;
 mod filters;
+mod findings;
 mod imported_events;
 mod imports;
 mod journal;

@@ -74,7 +74,7 @@ async fn status_names_full_queues_and_pauses_that_hold_jobs_back() {
     }
     assert_eq!(named(), json!([["full"], ["held"]]));
     let text = ok(cluster, &["status"]).replace('\n', " ");
-    for told in ["New jobs do not fit into full", "Jobs of held wait for a pause to end"] {
+    for told in ["full is at its limit", "held is paused: 1 job waits"] {
         assert!(text.contains(told), "{text}");
     }
 }
@@ -91,9 +91,9 @@ async fn status_names_the_command_that_ends_each_kind_of_pause() {
         said(cluster, line);
     }
     let text = ok(cluster, &["status"]).replace('\n', " ");
-    let advice = text.split('`').filter_map(|it| it.strip_prefix("ftqueue resume "));
+    let advice = text.split('\'').filter_map(|it| it.strip_prefix("ftqueue resume "));
     let advice = Vec::from_iter(advice);
-    assert_eq!(advice, ["plain", "forced --restored", "both --restored", "both"], "{text}");
+    assert_eq!(advice, ["both --restored", "both", "forced --restored", "plain"], "{text}");
     for arguments in advice {
         said(cluster, &format!("resume {arguments}"));
     }
@@ -116,7 +116,9 @@ async fn status_and_queues_name_jobs_that_fail_or_are_dead() {
     };
     until("the rates are known", || named() == json!([["broken"], ["broken", "mostly"]])).await;
     let text = ok(cluster, &["status"]).replace('\n', " ");
-    for told in ["attempts have failed in broken in", "14 jobs are dead in broken and mostly"] {
+    for told in
+        ["Jobs fail in broken: 100 %", "broken has 9 dead jobs.", "The same holds for mostly."]
+    {
         assert!(text.contains(told), "{text}");
     }
     let table = ok(cluster, &["queues"]);

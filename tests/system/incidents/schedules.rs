@@ -1,6 +1,7 @@
 //! Schedules that stop, and schedules that return.
 
 use serde_json::json;
+use tokio::task::JoinSet;
 
 use super::*;
 use crate::tool::{until, words};
@@ -64,17 +65,25 @@ async fn delete_says_that_a_declared_schedule_returns() {
 }
 
 #[tokio::test]
-async fn status_says_how_many_queues_it_has_not_searched_for_schedules() {
+async fn status_finds_a_blocked_schedule_behind_a_full_page_of_queues() {
     let cluster = &Cluster::start_with(1, &[QUICK]).await;
     let client = &client_of(cluster);
-    for number in 0..259 {
-        send(client, &format!("q{number:03}"), [NewJob::new("x")]).await;
+    let mut sends = JoinSet::new();
+    for number in 0..1_001 {
+        let client = client.clone();
+        sends.spawn(
+            async move { send(&client, &format!("q{number:04}"), [NewJob::new("x")]).await },
+        );
+        if sends.len() == 20 {
+            sends.join_next().await.unwrap().unwrap();
+        }
     }
-    let status = || ok(cluster, &["status"]).replace('\n', " ");
-    assert!(!status().contains("not searched"));
-    ok(cluster, &words("schedule set q258 tick @yearly"));
-    // A slow machine can reach the time limit before that of 256 queues.
-    let unsearched = || json(cluster, &["status"])[0]["unsearched_queues"].as_u64();
-    until("the rest is counted", || unsearched() == Some(3)).await;
-    assert!(status().contains("not searched for blocked schedules"), "{}", status());
+    sends.join_all().await;
+    said(cluster, "set q1000 --max-items 1");
+    every_second(cluster, "q1000", &[]);
+    until("the schedule is named", || blocked(cluster)[0]["queue"] == "q1000").await;
+    let status = json(cluster, &["status"]).remove(0);
+    // It is on the second page, and ranks first.
+    assert_eq!(status["queue_findings"][0]["queue"], "q1000");
+    assert_eq!(status["unsearched_queues"], 0);
 }

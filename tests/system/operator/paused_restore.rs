@@ -77,8 +77,9 @@ async fn nothing_runs_until_the_operator_resumes_and_earlier_pauses_stay() {
     assert_none_ever_differed(&new);
 
     let status = done(&new, "status").out.replace('\n', " ");
-    let told = "Jobs of held and 6 other queues wait for a pause to end.";
-    assert!(status.contains(told) && status.contains("--restored"), "{status}");
+    for told in ["held is paused: 1 job waits. Both", "--restored", "and 4 other queues."] {
+        assert!(status.contains(told), "{status}");
+    }
     let plain = at(&new, "resume --prefix shop");
     assert_eq!(plain.exit, 1, "{plain:?}");
     assert!(plain.out.starts_with("resumed 0 queues") && plain.err.contains("add --restored"));

@@ -31,12 +31,13 @@ const CLEAR: &str = "\x1b[H\x1b[2J";
 /// The arguments of `queues`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-`ready` jobs wait for a worker. `leased` jobs are with a worker. `delayed` jobs wait for their time, their next attempt, their children or a signal. \
+`ready` jobs wait for a worker. `leased` jobs are with a worker. `delayed` jobs wait for their time or their next attempt. \
+`suspended` jobs wait for a signal or their children, or sleep. That column appears only if there are any; JSON and --state count them as delayed. \
 `dead` jobs expired, were cancelled or failed their last attempt: `ftqueue peek NAME --state dead` shows why, `ftqueue retry NAME --failed` tries the failed ones again. \
 The column includes those that have moved to a dead-letter queue; in JSON, they are `dead_letters`.
 
 `age` is that of the next ready job. `in/s` and `out/s` count the jobs that were pushed and done, over the last minute. `note` \
-says why jobs do not move, or how many wait for a signal or sleep. Below the table stand the overrides: see `ftqueue set --help`.
+says what is wrong, the gravest first, or how many jobs wait for a signal or sleep. `ftqueue status` says what to do. Below the table stand the overrides: see `ftqueue set --help`.
 
 The table leaves out the internal queues of our libraries, unless PREFIX begins with `ftqueue`.
 
@@ -152,20 +153,35 @@ async fn show_queues(caller: &Caller, arguments: &QueuesArguments) -> io::Result
 }
 
 fn queues_table(queues: &[QueueInfo], motions: &HashMap<String, Motion>) -> Table {
-    let header = ["name", "ready", "leased", "delayed", "dead", "age", "in/s", "out/s", "note"];
-    let mut table = table(&header, 1..8);
+    let suspended = |queue: &QueueInfo| queue.waiting_parents() + queue.waiting_for_signals();
+    let has_suspended = queues.iter().any(|queue| suspended(queue) > 0);
+    let mut header = vec![
+        "name",
+        "ready",
+        "leased",
+        "delayed",
+        "suspended",
+        "dead",
+        "age",
+        "in/s",
+        "out/s",
+        "note",
+    ];
+    header.retain(|title| has_suspended || *title != "suspended");
+    let numbers = 1..header.len() - 1;
+    let mut table = table(&header, numbers.clone());
     // If the width does not suffice, names and notes are wrapped, never numbers.
-    for column in table.column_iter_mut().skip(1).take(7) {
+    for column in table.column_iter_mut().skip(numbers.start).take(numbers.len()) {
         column.set_constraint(ColumnConstraint::ContentWidth);
     }
     for queue in queues {
-        let dead = queue.dead + motions.get(&queue.name).map_or(0, |it| it.dead_letters);
-        let counts = [queue.ready, queue.leased, queue.delayed, dead].map(|it| it.to_string());
-        let mut motion = motions.get(&queue.name).map(Motion::cells).unwrap_or_default();
-        if queue.paused {
-            motion[3] = "paused".to_owned();
-        }
-        table.add_row([named(&queue.name)].into_iter().chain(counts).chain(motion));
+        let motion = motions.get(&queue.name);
+        let dead = queue.dead + motion.map_or(0, |it| it.dead_letters);
+        let live = [queue.ready, queue.leased, queue.delayed.saturating_sub(suspended(queue))];
+        let counts = live.into_iter().chain(has_suspended.then(|| suspended(queue))).chain([dead]);
+        let cells =
+            counts.map(|it| it.to_string()).chain(motion.map(Motion::cells).unwrap_or_default());
+        table.add_row([named(&queue.name)].into_iter().chain(cells));
     }
     table
 }

@@ -35,6 +35,8 @@ const DETAILS: usize = 4;
 Lists jobs by id and changes nothing. A long body is cut; --json has all of it. With --id or --key alone, \
 the exit code is 1 if there is no such job. `ftqueue events` also finds finished jobs.
 
+A job that waits for a signal or its children, or sleeps, is shown as `suspended`. --state and JSON count it as delayed.
+
 --key finds the jobs of all tasks, unless you add --task.
 
 With --id or a filter, it also finds the jobs of NAME in its dead-letter queue. It lists them last, as dead and with their old ids.
@@ -183,9 +185,10 @@ fn row(job: &Job, source: Option<&JobSource>) -> Vec<String> {
     };
     let (id, state, attempts) = source
         .map_or((job.id, job.state, job.attempts), |it| (it.id, ItemState::Dead, it.attempts));
+    let is_suspended = job.signal_wait().is_some() || flows::waits_for_children(job);
     vec![
         id.to_string(),
-        state.to_string(),
+        if is_suspended { "suspended".to_owned() } else { state.to_string() },
         attempts.to_string(),
         body,
         details.join("\n"),

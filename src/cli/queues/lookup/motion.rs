@@ -1,25 +1,12 @@
-//! How queues move, for `ftqueue queues`: their ages and rates, and why they stand still.
+//! How queues move, for `ftqueue queues`: their ages and rates, and the notes of their findings.
 
 use std::collections::HashMap;
 
 use serde::Serialize;
 
 use crate::client::Client;
-use crate::net::proto::{BlockedGroup, ListQueueStatusesRequest, QueueStatus, Stall};
-
-/// A group that is blocked for less is not worth a note, in milliseconds.
-const BLOCKED_MS: u64 = 60_000;
-
-/// The share of failed attempts from which a queue is said to fail. The web console has the same.
-const FAILING: f64 = 0.2;
-/// Fewer failures a second are single cases, even in a quiet queue.
-const FEW: f64 = 0.05;
-
-/// Whether many of the attempts of the last minute have failed.
-pub(crate) fn keeps_failing(queue: &QueueStatus) -> bool {
-    let failed = queue.failed_per_second;
-    !queue.paused && failed >= FEW && failed >= FAILING * (failed + queue.out_per_second)
-}
+use crate::model::text::shown;
+use crate::net::proto::{BlockedGroup, ListQueueStatusesRequest, QueueFinding, QueueStatus, Stall};
 
 /// How one queue moves. The fields are those of `QueueStatus`.
 #[derive(Serialize)]
@@ -39,8 +26,9 @@ pub(crate) struct Motion {
     /// The queue's own record has it.
     #[serde(skip)]
     waiting_for_signals: u64,
+    /// The gravest first.
     #[serde(skip)]
-    keeps_failing: bool,
+    notes: Vec<String>,
 }
 
 /// The fields are those of `BlockedGroup`.
@@ -56,9 +44,16 @@ pub(crate) async fn of_page(
     client: &Client,
     request: ListQueueStatusesRequest,
 ) -> HashMap<String, Motion> {
-    let queues = client.read(request).await.map(|page| page.queues).unwrap_or_default();
+    let page = client.read(request).await.unwrap_or_default();
+    let mut notes = HashMap::<_, Vec<_>>::new();
+    for QueueFinding { queue, note, .. } in page.findings {
+        let notes = notes.entry(queue).or_default();
+        if !note.is_empty() && !notes.contains(&note) {
+            notes.push(note);
+        }
+    }
     let motion = |status: QueueStatus| {
-        let keeps_failing = keeps_failing(&status);
+        let notes = notes.remove(&status.name).unwrap_or_default();
         let QueueStatus {
             name,
             oldest_ms,
@@ -88,44 +83,19 @@ pub(crate) async fn of_page(
                 stall: stall.map(|Stall { cause, .. }| cause),
                 waiting_for_signals,
                 dead_letters,
-                keeps_failing,
+                notes,
             },
         )
     };
-    queues.into_iter().map(motion).collect()
+    page.queues.into_iter().map(motion).collect()
 }
 
 impl Motion {
     /// The cells `age`, `in/s`, `out/s` and `note`.
     pub(crate) fn cells(&self) -> [String; 4] {
-        let note = match (self.hindrance.as_str(), self.at_limit) {
-            ("", true) => "at limit",
-            ("no_worker", _) => "no worker",
-            ("dead_letters", _) => "dead letters",
-            // Failing jobs come back, so they are what keeps the workers busy.
-            ("workers_busy", _) if self.keeps_failing => "jobs fail",
-            ("workers_busy", _) => "workers busy",
-            ("next_queue_full", _) => "next queue full",
-            ("max_leased", _) => "max-leased",
-            ("rate", _) => "rate limit",
-            ("rate_per_group", _) => "rate per group",
-            ("groups", _) => "groups wait",
-            ("paused", _) => "paused",
-            _ => match self.stall.as_deref() {
-                Some("other_code") => "needs other code",
-                Some("unknown_task") => "unknown task",
-                Some("checkpoint_space" | "children_space") => "needs space",
-                _ if self.keeps_failing => "jobs fail",
-                _ => "",
-            },
-        };
-        let blocked = self.blocked_group.as_ref().filter(|it| it.oldest_ms >= BLOCKED_MS);
-        let note = match blocked.filter(|_| matches!(note, "" | "groups wait" | "jobs fail")) {
-            Some(group) => format!("group blocked {}", age(group.oldest_ms)),
-            None if note.is_empty() && self.waiting_for_signals > 0 => {
-                format!("{} on signal or sleep", self.waiting_for_signals)
-            }
-            None => note.to_owned(),
+        let note = match self.waiting_for_signals {
+            count @ 1.. if self.notes.is_empty() => format!("{count} on signal or sleep"),
+            _ => shown(self.notes.join(", ")),
         };
         [
             self.oldest_ms.map(age).unwrap_or_default(),
@@ -167,17 +137,6 @@ fn rate(per_second: f64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_few_failures_in_a_quiet_queue_give_no_note() {
-        let fails = |in_a_minute: f64| {
-            keeps_failing(&QueueStatus {
-                failed_per_second: in_a_minute / 60.0,
-                ..Default::default()
-            })
-        };
-        assert_eq!([0.0, 1.0, 2.0, 4.0].map(fails), [false, false, false, true]);
-    }
 
     #[test]
     fn ages_and_rates_are_short_and_a_slow_queue_is_not_shown_as_still() {
