@@ -8,6 +8,7 @@ type Counts = Omit<Monitor.Totals, "queues" | "partial">;
 
 type Status = Monitor.GetOverviewResponse;
 type ClusterFinding = Monitor.Finding;
+type QueueFinding = Monitor.QueueFinding;
 type Replica = Monitor.ReplicaStatus;
 type QueueRow = Monitor.QueueStatus;
 type Series = Monitor.History;

@@ -240,6 +240,16 @@ def test_a_job_shows_its_wait_and_gets_a_signal(start, page, look, tmp_path, pyt
     assert (last["name"], base64.b64decode(last["body"]), last["sender"]) == (HTML, b"true", "ann")
 
 
+def test_a_job_that_waits_for_a_signal_is_not_shown_as_delayed(alone, page):
+    alone.push("orders", "a", "b")
+    alone.push("orders", "later", delay="3600s")
+    for lease in alone.receive("orders", 2):
+        alone.call("Save", lease=lease, version=1, waitFor={"name": "approval"})
+    page.goto(alone.url())
+    expect(page.locator("#queues th:is(:nth-child(4), :nth-child(5))")).to_have_text(["delayed", "suspended"])
+    expect(page.locator("#queues td:is(:nth-child(4), :nth-child(5))")).to_have_text(["1", "2"])
+
+
 def test_a_stalled_job_and_a_failure_handler_are_explained(alone, page, look):
     alone.call("SetQueue", queue="orders", onFailure={"ship": True})
     alone.push("orders", "stalls", headers={"task": "ship"})

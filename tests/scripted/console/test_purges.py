@@ -40,6 +40,19 @@ def test_somebody_purged_the_wrong_queue(cluster, page, look):
     expect(page.locator("h1")).to_have_text("<b>mail was deleted: 2 jobs removed")
 
 
+def test_a_deletion_does_not_outrank_fresh_deaths(alone, page):
+    alone.push("abandoned", *["x"] * 2000)
+    alone.push("payments", *["x"] * 125)
+    for count in (100, 25):
+        alone.bury("payments", count, "HTTP 503")
+    # That ends the finding on failing attempts at once, as the next minute would.
+    alone.call("SetQueue", queue="payments", paused=True)
+    alone.call("DeleteQueue", queue="abandoned")
+    page.goto(alone.url())
+    expect(page.locator("h1")).to_have_text("125 jobs of payments died in the last hour")
+    expect(page.locator(".also")).to_contain_text("abandoned was deleted: 2,000 jobs removed")
+
+
 @pytest.mark.provokes("status of 404")
 def test_one_search_covers_all_queues_and_internal_ones_are_folded_away(alone, page, look):
     alone.push("invoices", "a", key="customer-42")

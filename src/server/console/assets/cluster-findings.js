@@ -17,7 +17,7 @@ const SHORTAGES = ["memory", "disk_full", "disk_nearly_full", "limit", "quota"];
 const CODE = /(--[a-z-]+|'ftqueue [^']+')/;
 
 /** Text of the replica, with flags and commands as code. @param {string} text */
-function prose(text) {
+export function prose(text) {
   // `line` would mark the blanks next to code.
   const plain = (/** @type {string} */ piece) => piece.split(/(^ | $)/).map((part) => (part.trim() ? line(part, 1000) : part));
   return text.split(CODE).map((piece, index) => (index % 2 ? h("code", {}, line(piece.replaceAll("'", ""))) : plain(piece)));

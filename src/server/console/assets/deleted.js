@@ -3,9 +3,10 @@
 import { h } from "./dom.js";
 import { reach, searchJournal } from "./journal.js";
 import { command, empty, none, section, table, verdict } from "./parts.js";
+import { drawn } from "./queue-findings.js";
 import { eventTime, outcome } from "./story.js";
 import { line } from "./text.js";
-import { readTimeline, removal, timelineSection } from "./timeline.js";
+import { readTimeline, timelineSection } from "./timeline.js";
 
 const EVENTS = 50;
 
@@ -19,12 +20,13 @@ const EVENTS = 50;
 export async function deletedView(queue, status, past) {
   const timeline = await readTimeline(queue);
   const [last] = timeline.actions;
-  if (last?.kind !== "deleted") return undefined;
+  const { deletion } = timeline;
+  if (!last || !deletion) return undefined;
   const queue_id = String(last.queue_id);
   await past.ensure(status, () => searchJournal({ queue, queue_id }, EVENTS, () => true), queue_id);
   const now = status.time_ms;
   return () => [
-    verdict(removal(last, now)),
+    verdict(drawn(deletion)),
     timelineSection(timeline, [], now, queue),
     section(
       "past",

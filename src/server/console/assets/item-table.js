@@ -11,7 +11,7 @@ import { count, relative, seconds, span } from "./format.js";
 import { jobColumn, namesColumn } from "./job-columns.js";
 import { button, empty, entered, figure, itemLink, none, reload, table } from "./parts.js";
 import { isHeld, progress, signalText, signalWait, waitsForChildren, waitText } from "./progress.js";
-import { pace } from "./queue-findings.js";
+import { pace, suspended } from "./queue-findings.js";
 import { letterPlaces, retryAll } from "./retry.js";
 import { link } from "./route.js";
 import { line } from "./text.js";
@@ -75,7 +75,7 @@ export function jobSection(known, route, content) {
     h(
       "a",
       { href: changed(route, { state: one }), "aria-current": !finished && one === stateIn(route) && "true" },
-      one ?? "Jobs",
+      one === "delayed" && suspended(queue) > 0 ? "delayed or suspended" : (one ?? "Jobs"),
       // These counts know nothing of a filter.
       !isFiltered(route) && [" ", h("b", {}, count(one ? queue[one] : stored(queue)))],
     ),

@@ -8,12 +8,12 @@ import { counted, span } from "./format.js";
 import { Loaded } from "./loaded.js";
 import { loadOverrides, overrideSection } from "./overrides.js";
 import { also, command, gravestFirst, verdict } from "./parts.js";
-import { flow, grows, queueFindings } from "./queue-findings.js";
-import { isFolded, isInternal, queueSection } from "./queue-table.js";
+import { drawn, firstOfEach, flow } from "./queue-findings.js";
+import { isInternal, queueSection } from "./queue-table.js";
 import { replicaSection, roomSection } from "./replicas.js";
 import { link } from "./route.js";
 import { line } from "./text.js";
-import { lastChange, lossFindings, readTimeline, timelineSection } from "./timeline.js";
+import { lastChange, readTimeline, timelineSection } from "./timeline.js";
 
 /** @typedef {import("./parts.js").Finding} Finding */
 
@@ -34,12 +34,11 @@ export function openOverview(route, redraw) {
     limit: QUEUES,
     async poll(status) {
       const timeline = await readTimeline("");
-      const losses = lossFindings(timeline, status.time_ms).filter(({ level }) => level === "warning");
       const events = status.events.filter(({ queue }) => !isInternal(queue));
       const listed = prefix || limit !== QUEUES ? await read("status.json", { prefix, limit }) : status;
       await overrides.ensure(status, () => loadOverrides(prefix, listed.queues), lastChange(timeline));
       // The findings are about all queues, whatever the table shows.
-      const [first = allWell(status), ...further] = findings(status, losses, overrides.value?.queues ?? []);
+      const [first = allWell(status), ...further] = findings(status);
       const troubled = first.queue && status.queues.some(({ name }) => name === first.queue) && (await factsOf(first.queue));
       /** @param {string} name */
       const mayManage = (name) => listed.queues.find((queue) => queue.name === name)?.may.manage ?? true;
@@ -49,7 +48,7 @@ export function openOverview(route, redraw) {
         troubled
           ? historyChart(kind, [" in ", line(troubled.queue.name)], troubled, troubled.queue)
           : status.totals.queues > 0 && historyChart(kind, undefined, status, status.totals),
-        queueSection(listed, route, losses, overrides.value?.queues ?? []),
+        queueSection(listed, route, overrides.value?.queues ?? []),
         overrides.value && overrideSection(overrides.value.queues, mayManage, overrides.value),
         h("div.columns", {}, replicaSection(status), roomSection(status)),
         timelineSection(timeline, events, status.time_ms, ""),
@@ -66,16 +65,13 @@ function factsOf(name) {
   });
 }
 
-/** @param {Status} status @param {Finding[]} losses @param {Settings[]} overridden @returns {Finding[]} */
-function findings(status, losses, overridden) {
-  const settings = new Map(overridden.map((queue) => [queue.name, queue]));
+/** Of the same level, those about the cluster come first. @param {Status} status @returns {Finding[]} */
+function findings(status) {
+  const rows = new Map(status.queues.map((queue) => [queue.name, queue]));
   // A replica that does not serve has outdated figures of the queues.
-  const ofQueues = status.serving
-    ? status.queues
-        .filter((queue) => !isFolded(queue))
-        .flatMap((queue) => queueFindings(queue, settings.get(queue.name)).slice(0, 1))
-    : [];
-  return gravestFirst([...clusterFindings(status).filter(({ level }) => level !== "ok"), ...losses, ...ofQueues]);
+  const gravest = firstOfEach(status.serving ? status.queue_findings : []);
+  const ofQueues = [...gravest].map(([name, finding]) => drawn(finding, rows.get(name)));
+  return gravestFirst([...clusterFindings(status).filter(({ level }) => level !== "ok"), ...ofQueues]);
 }
 
 /** @param {Status} status @returns {Finding} */
@@ -99,7 +95,7 @@ function top(status, first, further) {
   const ofQueues = further.flatMap(({ headline, queue }) => (queue ? [h("a", { href: link("queues", queue) }, headline)] : []));
   const left = status.fullness.seconds_until_full;
   // The estimate is for all queues. After the rates of one that does not grow, it would contradict them.
-  const fills = status.queues.some((queue) => queue.name === first.queue && grows(queue));
+  const fills = status.queues.some((queue) => queue.name === first.queue && queue.in_per_second > 1.05 * queue.out_per_second);
   const room =
     fills && first.chart === "ready" && left !== undefined && ` At this rate, the memory lasts for about ${span(left)}.`;
   const replicas = first.queue && status.findings.every(({ severity }) => severity === "ok") && " The replicas are well.";

@@ -17,7 +17,7 @@ import { line, longName, shellWord } from "./text.js";
  * @property {Content} [detail] what must not be lost if another finding has the top
  * @property {"ready" | "rates" | "latency"} [chart] the chart that bears it out
  * @property {string} [queue] the queue that it is about
- * @property {number} [harm] ranks it among those of its level. One without it is about the whole cluster, and comes first
+ * @property {number} [harm] ranks it among those of its level. Those without it keep their order
  */
 
 /**

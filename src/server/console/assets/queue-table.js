@@ -3,28 +3,32 @@
 import { sparkline } from "./chart.js";
 import { h } from "./dom.js";
 import { allDead, count, counted, rate, span } from "./format.js";
-import { button, empty, figure, gravestFirst, none, note, section, table } from "./parts.js";
-import { queueFindings } from "./queue-findings.js";
+import { button, empty, figure, none, note, section, table } from "./parts.js";
+import { chartOf, firstOfEach, suspended } from "./queue-findings.js";
 import { link } from "./route.js";
 import { send } from "./send.js";
 import { line, longName } from "./text.js";
 
 /** @typedef {import("./parts.js").Column<QueueRow>} Column */
-/** @typedef {State | "oldest_ms" | "in_per_second" | "out_per_second" | "workers"} Measure */
 
 const MOST = 500;
 const NAMES = new Intl.Collator("en", { numeric: true });
+const SEVERITIES = ["note", "warning", "critical"];
 
-/** @type {Map<string, Measure>} */
+/** The delayed jobs that wait for a time. @param {QueueRow} queue */
+const timed = (queue) => queue.delayed - suspended(queue);
+
+/** @type {Map<string, (queue: QueueRow) => number>} */
 const MEASURES = new Map([
-  ["ready", "ready"],
-  ["leased", "leased"],
-  ["delayed", "delayed"],
-  ["dead", "dead"],
-  ["oldest", "oldest_ms"],
-  ["in", "in_per_second"],
-  ["out", "out_per_second"],
-  ["workers", "workers"],
+  ["ready", (queue) => queue.ready],
+  ["leased", (queue) => queue.leased],
+  ["delayed", timed],
+  ["suspended", suspended],
+  ["dead", allDead],
+  ["oldest", (queue) => queue.oldest_ms ?? 0],
+  ["in", (queue) => queue.in_per_second],
+  ["out", (queue) => queue.out_per_second],
+  ["workers", (queue) => queue.workers],
 ]);
 
 /** Whether our libraries keep this queue for themselves, such as for results. @param {string} name */
@@ -33,17 +37,16 @@ export function isInternal(name) {
 }
 
 /** An internal queue is only shown unasked if it refuses pushes. @param {QueueRow} queue */
-export function isFolded({ name, at_limit }) {
+function isFolded({ name, at_limit }) {
   return isInternal(name) && !at_limit;
 }
 
 /**
  * @param {Status} status
  * @param {import("./route.js").Route} route
- * @param {import("./queue-findings.js").QueueFinding[]} losses
  * @param {Settings[]} overridden
  */
-export function queueSection(status, route, losses, overridden) {
+export function queueSection(status, route, overridden) {
   const query = Object.fromEntries(route.query);
   const { totals } = status;
   const queues = status.queues.filter((queue) => query.prefix?.startsWith("ftqueue") || !isFolded(queue));
@@ -76,9 +79,7 @@ export function queueSection(status, route, losses, overridden) {
     "queues",
     ["Queues ", about],
     controls,
-    queues.length > 0
-      ? queueTable({ ...status, queues }, query, losses, overridden)
-      : status.queues.length === 0 && empty(nothing),
+    queues.length > 0 ? queueTable({ ...status, queues }, query, overridden) : status.queues.length === 0 && empty(nothing),
     queues.length < status.queues.length &&
       h("p.pages", { key: "internal" }, h("a", { href: link("", "", { ...query, prefix: "ftqueue." }) }, "Show internal queues")),
     status.more_queues &&
@@ -94,33 +95,26 @@ export function queueSection(status, route, losses, overridden) {
 /**
  * @param {Status} status
  * @param {Record<string, string>} query
- * @param {import("./queue-findings.js").QueueFinding[]} losses
  * @param {Settings[]} overridden
  */
-function queueTable(status, query, losses, overridden) {
-  /** @param {QueueRow} queue */
-  const tagged = (queue) =>
-    gravestFirst([...queueFindings(queue), ...losses.filter((loss) => loss.queue === queue.name)]).find(({ tag }) => tag);
-  const findings = new Map(status.queues.map((queue) => [queue, status.serving ? tagged(queue) : undefined]));
+function queueTable(status, query, overridden) {
+  const findings = status.serving ? status.queue_findings : [];
+  const [gravest, notes] = [firstOfEach(findings), firstOfEach(findings.filter(({ note }) => note))];
   /** @param {QueueRow} queue */
   const tone = (queue) => {
-    const level = findings.get(queue)?.level;
-    return (level === "warning" || level === "critical") && level;
+    const severity = notes.get(queue.name)?.severity;
+    return (severity === "warning" || severity === "critical") && severity;
   };
   /** @param {QueueRow} queue */
-  const piles = (queue) => findings.get(queue)?.chart === "ready" && tone(queue);
+  const piles = (queue) => {
+    const finding = notes.get(queue.name);
+    return !!finding && chartOf(finding) === "ready" && tone(queue);
+  };
 
   // By default rows move only when trouble begins or ends, so that they stay under the pointer.
-  const measure = MEASURES.get(query.sort ?? "");
-  /** As the replica ranks them: trouble that goes on comes before dead items, which can be old. @param {QueueRow} queue */
-  const trouble = (queue) => {
-    const goesOn = (queue.hindrance && queue.ready > 0) || queue.blocked_group || queue.failed_per_second > 0;
-    return [allDead(queue) > 0, goesOn, tone(queue), tone(queue) === "critical"].findLastIndex(Boolean);
-  };
   /** @param {QueueRow} queue */
-  const amount = (queue) => (measure === "dead" ? allDead(queue) : measure && queue[measure]) ?? 0;
-  /** @param {QueueRow} queue */
-  const weight = (queue) => (measure ? amount(queue) : query.sort === "name" ? 0 : trouble(queue));
+  const trouble = (queue) => SEVERITIES.indexOf(gravest.get(queue.name)?.severity ?? "");
+  const weight = MEASURES.get(query.sort ?? "") ?? (query.sort === "name" ? () => 0 : trouble);
   const rows = status.queues.toSorted((one, other) => weight(other) - weight(one) || NAMES.compare(one.name, other.name));
 
   /** @type {(sort: string, title: string, style: string, cell: Column["cell"], tone?: Column["tone"]) => Column} */
@@ -133,7 +127,7 @@ function queueTable(status, query, losses, overridden) {
   });
   /** @param {QueueRow} queue */
   const name = (queue) => {
-    const tag = findings.get(queue)?.tag;
+    const tag = notes.get(queue.name)?.note;
     return [
       h("a.name", { href: link("queues", queue.name) }, longName(queue.name)),
       tag && [" ", h("span.tag", { class: tone(queue) || "soft" }, tag)],
@@ -146,7 +140,8 @@ function queueTable(status, query, losses, overridden) {
     column("name", "name", "wraps", name),
     column("ready", "ready", "number", (queue) => figure(queue.ready), piles),
     column("leased", "leased", "number", (queue) => figure(queue.leased)),
-    column("delayed", "delayed", "number medium", (queue) => figure(queue.delayed)),
+    column("delayed", "delayed", "number medium", (queue) => figure(timed(queue))),
+    rows.some(suspended) && column("suspended", "suspended", "number medium", (queue) => figure(suspended(queue))),
     column(
       "dead",
       "dead",

@@ -13,8 +13,8 @@ import { bytes, count, rate, span } from "./format.js";
 import { itemSearch, jobSection, loadItems, storedTab } from "./item-table.js";
 import { Loaded } from "./loaded.js";
 import { overrideSection } from "./overrides.js";
-import { also, button, empty, facts, gravestFirst, section, verdict } from "./parts.js";
-import { queueFindings, queueIsWell } from "./queue-findings.js";
+import { also, button, empty, facts, section, verdict } from "./parts.js";
+import { drawn, queueIsWell } from "./queue-findings.js";
 import { link } from "./route.js";
 import { loadSchedules, scheduleSection } from "./schedules.js";
 import { send } from "./send.js";
@@ -22,7 +22,7 @@ import { editHistory, editLimits } from "./setting-dialogs.js";
 import { loadSettings, settingSection } from "./settings.js";
 import { loadSubscriptions, subscribe, subscriptionSection } from "./subscriptions.js";
 import { line } from "./text.js";
-import { lastChange, lossFindings, NO_TIMELINE, readTimeline, timelineSection } from "./timeline.js";
+import { lastChange, NO_TIMELINE, readTimeline, timelineSection } from "./timeline.js";
 
 /**
  * The facts of a queue, or the view that says why there are none.
@@ -83,7 +83,7 @@ export function openQueue(route, redraw) {
         queue.may.read && schedules.ensure(status, () => loadSchedules(queue.name)),
         queue.may.read && subscriptions.ensure(status, () => loadSubscriptions(queue.name)),
       ]);
-      const findings = gravestFirst([...lossFindings(timeline, known.time_ms), ...queueFindings(queue, settings.value)]);
+      const findings = known.findings.map((finding) => drawn(finding, queue, settings.value));
       const [first = queueIsWell(queue), ...further] = status.serving ? findings : [notServing(status)];
       /** @type {("ready" | "rates")[]} */
       const charts = first.chart === "ready" ? ["ready", "rates"] : ["rates", "ready"];

@@ -3,7 +3,7 @@
 import { chart } from "./chart.js";
 import { h } from "./dom.js";
 import { clock, duration, exactSpan, rate } from "./format.js";
-import { changeOf, failedShare, isFailing, taskName } from "./task-findings.js";
+import { changeOf, failedShare, taskName } from "./task-findings.js";
 import { line } from "./text.js";
 
 /** @typedef {import("./chart.js").Curve} Curve */
@@ -110,7 +110,11 @@ export function chartsOfAll(list) {
     const free = tones.filter((one) => ![...kept.values()].includes(one));
     return shown.map((row) => [row, kept.get(row) ?? free.shift() ?? tone]);
   };
-  const failing = chosen(isFailing, (row) => row.figures.failed, "critical");
+  const failing = chosen(
+    (row) => row.failing,
+    (row) => row.figures.failed,
+    "critical",
+  );
   const slow = chosen(
     (row) => changeOf(row, "slower"),
     (row) => row.figures.run_median_ms ?? 0,

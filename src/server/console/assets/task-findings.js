@@ -55,15 +55,10 @@ export function changeOf(row, kind) {
   return row.changes.find((change) => change.kind === kind);
 }
 
-/** Also true for a task that has never worked, and so has not changed. @param {TaskRow} row */
-export function isFailing(row) {
-  return changeOf(row, "failing") !== undefined || (row.figures.failed >= 3 && failedShare(row.figures) > 10);
-}
-
 /** The share of failures, less for few attempts: 3 of 3 say less than 650 of 1,000. @param {TaskRow} row */
 export function failureHarm(row) {
   const { done, failed } = changeOf(row, "failing")?.after ?? row.figures;
-  return isFailing(row) ? failed / (done + failed + FEW_ATTEMPTS) : 0;
+  return row.failing ? failed / (done + failed + FEW_ATTEMPTS) : 0;
 }
 
 /**
@@ -78,7 +73,7 @@ export function taskFindings(row, name, now) {
   const since = (time) => `since ${moment(time, now)}, ${relative(time, now)}`;
   /** @type {Finding[]} */
   const findings = [];
-  if (isFailing(row)) {
+  if (row.failing) {
     const figures = failing?.after ?? row.figures;
     const when = failing ? ` ${since(failing.time_ms)}, up from ${rate(failedShare(failing.before))} %` : "";
     findings.push({

@@ -5,7 +5,7 @@ import { h } from "./dom.js";
 import { allDead, count } from "./format.js";
 import { figure, none, queueLink, table } from "./parts.js";
 import { link } from "./route.js";
-import { changeOf, isFailing, OTHER, taskLink, took } from "./task-findings.js";
+import { changeOf, OTHER, taskLink, took } from "./task-findings.js";
 import { line } from "./text.js";
 
 /** @typedef {import("./parts.js").Column<TaskRow>} Column */
@@ -21,7 +21,7 @@ export function taskTable(list, query, titleOf) {
   /** @param {TaskRow} row */
   const slow = (row) => changeOf(row, "slower") !== undefined && "warning";
   /** @param {TaskRow} row */
-  const failing = (row) => isFailing(row) && "critical";
+  const failing = (row) => row.failing && "critical";
   /** @type {(sort: string, title: string, style: string, value: (row: TaskRow) => number | undefined, show: (value: number) => import("./dom.js").Content, tone?: Column["tone"]) => Column} */
   const column = (sort, title, style, value, show, tone) => {
     const sorted = query.sort === sort;

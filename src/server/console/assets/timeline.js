@@ -1,18 +1,15 @@
-// Who purged, deleted or changed a queue, and the way back.
+// Who purged, deleted or changed a queue.
 
 import { Failure, read } from "./api.js";
 import { h } from "./dom.js";
-import { counted, moment, relative } from "./format.js";
+import { counted } from "./format.js";
 import { command, eventList, section } from "./parts.js";
-import { line, shellWord } from "./text.js";
 
 /** @typedef {Monitor.QueueAction} Action */
-/** @typedef {{ actions: Action[], losses: Action[], more?: boolean }} Timeline */
+/** @typedef {{ actions: Action[], losses: Action[], more?: boolean, deletion?: QueueFinding }} Timeline */
 
 /** How many actions are listed, and as many losses and other events. */
 const LINES = 8;
-/** A loss is a warning for this long. */
-const FRESH_MS = 3_600_000;
 
 /** @type {Timeline} */
 export const NO_TIMELINE = { actions: [], losses: [] };
@@ -52,45 +49,7 @@ export function timelineSection({ actions, losses, more }, events, now, queue) {
   return section("events", "What happened", undefined, eventList(all, now, !queue), earlier);
 }
 
-/**
- * @param {Action} action a purge or a deletion
- * @param {number} now
- * @returns {import("./queue-findings.js").QueueFinding}
- */
-export function removal(action, now) {
-  const { queue, kind, count, time_ms, late, loss } = action;
-  const when = late ? `before ${moment(time_ms, now)}` : `at ${moment(time_ms, now)}, ${relative(time_ms, now)}`;
-  const wayBack = count > 0 && [
-    " If that was a mistake, get the jobs back from a backup:",
-    h("br"),
-    h("code", {}, line(`ftqueue export ${shellWord(queue)} --backup FILE --purged > jobs.jsonl`, 500)),
-    h("br"),
-    command("import", queue, "jobs.jsonl"),
-    h("br"),
-  ];
-  const advice = [line(`It was ${kind}${who(action)} ${when}.`, 400), wayBack];
-  return {
-    tag: kind,
-    level: loss && !late && now - time_ms < FRESH_MS ? "warning" : "note",
-    headline: [line(queue), ` was ${kind}`, count > 0 && `: ${counted(count, "job")} removed`],
-    advice,
-    detail: advice,
-    chart: "ready",
-    queue,
-    harm: count,
-  };
-}
-
 /** Changes when somebody changes a setting, so that a view knows when to load settings again. @param {Timeline} timeline */
 export function lastChange({ actions }) {
   return actions.find(({ kind }) => kind === "set")?.last_position ?? "";
-}
-
-/**
- * The last loss of each queue.
- * @param {Timeline} timeline
- * @param {number} now
- */
-export function lossFindings({ losses }, now) {
-  return losses.filter((loss) => loss === losses.find(({ queue }) => queue === loss.queue)).map((loss) => removal(loss, now));
 }

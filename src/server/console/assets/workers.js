@@ -4,9 +4,8 @@ import { read } from "./api.js";
 import { notServing } from "./cluster-findings.js";
 import { h } from "./dom.js";
 import { count, counted, span } from "./format.js";
-import { also, command, empty, figure, gravestFirst, itemLink, none, note, queueLink, section, table, verdict } from "./parts.js";
-import { queueFindings } from "./queue-findings.js";
-import { isInternal } from "./queue-table.js";
+import { also, command, empty, figure, itemLink, none, note, queueLink, section, table, verdict } from "./parts.js";
+import { drawn } from "./queue-findings.js";
 import { link } from "./route.js";
 import { line } from "./text.js";
 
@@ -22,12 +21,17 @@ export function openWorkers(route) {
     async poll(status) {
       const known = await read("workers.json", { queue });
       const workers = known.workers.filter(({ name }) => !route.name || name === route.name);
-      const unserved = status.queues
-        .filter((row) => !isInternal(row.name) && !route.name && (!queue || row.name === queue))
-        .flatMap((row) => queueFindings(row).filter(({ tag }) => tag === "no worker"))
+      const unserved = status.queue_findings
+        .filter((found) => found.kind.startsWith("no_worker") && !route.name && (!queue || found.queue === queue))
+        .map((found) =>
+          drawn(
+            found,
+            status.queues.find(({ name }) => name === found.queue),
+          ),
+        )
         .map((found) => ({ ...found, headline: h("a", { href: link("queues", found.queue) }, found.headline) }));
       const own = finding(workers, route.name, queue);
-      const [first = own, ...further] = gravestFirst(unserved).slice(0, 3);
+      const [first = own, ...further] = unserved.slice(0, 3);
       const lines = [...further.map(({ headline }) => headline), ...(first === own ? [] : [[own.headline, ". ", own.advice]])];
       const scope = route.name || queue;
       return () => [
