@@ -16,6 +16,9 @@ fn the_arguments_are_sound() {
 
 #[test]
 fn every_flag_is_an_environment_variable() {
+    let of_queue = <queues::flags::settings::SettingArguments as clap::Args>::augment_args(
+        clap::Command::new("set"),
+    );
     for command in commands() {
         for flag in command.get_opts().filter(|flag| !flag.is_hide_set()) {
             let name = format!("{} --{}", command.get_name(), flag.get_long().unwrap_or_default());
@@ -24,19 +27,9 @@ fn every_flag_is_an_environment_variable() {
             let no_settings = [
                 &["help", "version", "client", "number", "accept_loss", "yes"][..],
                 &["lines", "headers", "error", "delay", "dead", "untried", "state", "limit"],
-                &[
-                    "raw",
-                    "skip_empty",
-                    "watch",
-                    "lease_of_queue",
-                    "max_attempts",
-                    "create",
-                    "max_wait",
-                ],
+                &["raw", "skip_empty", "watch", "create", "max_wait"],
                 &["at", "ttl", "priority", "group", "key", "item_id", "then", "task", "body"],
-                &["max_items", "max_bytes", "max_leased", "max_leased_per_group", "rate"],
-                &["retry_delay", "max_retry_delay", "retry_jitter", "no_retry_jitter"],
-                &["keep_keys", "keep_dead", "replace", "free", "rate_per_group"],
+                &["replace", "free", "key_scope"],
                 &[
                     "purged",
                     "purged_since",
@@ -46,14 +39,13 @@ fn every_flag_is_an_environment_variable() {
                     "checkpoint",
                     "no_checkpoint",
                 ],
-                &["max_age", "max_idle", "topic", "batch", "lossy"],
-                &["key_window", "dead_queue", "no_dead_queue", "to", "back"],
+                &["max_age", "topic", "batch", "lossy"],
+                &["to", "back"],
                 &["keep", "require_spare", "snooze", "from", "without_queue", "add_to"],
                 &["parent", "with_children", "flow_jobs", "events", "batch_queue", "result"],
                 &["annotations", "remove_annotations", "deleted"],
-                &["on_failure", "no_on_failure", "exempt_wakes", "no_exempt_wakes"],
+                &["on_failure", "no_on_failure"],
                 &["from_start", "idempotency_key", "port", "stop_with_stdin"],
-                &["key_scope", "burst", "burst_per_group", "keep_arguments", "no_keep_arguments"],
                 &["task_attempts", "default_attempts", "failed", "output", "remove"],
                 &["is_override", "clear_override", "clear_overrides"],
                 &["quota_memory", "quota_disk", "quota_queues", "quota_schedules", "queue_prefix"],
@@ -75,7 +67,9 @@ fn every_flag_is_an_environment_variable() {
                     "waiting",
                 ],
             ];
-            if no_settings.concat().contains(&flag.get_id().as_str()) {
+            let is_of_queue = command.get_name() == "set"
+                && of_queue.get_arguments().any(|it| it.get_id() == flag.get_id());
+            if is_of_queue || no_settings.concat().contains(&flag.get_id().as_str()) {
                 continue;
             }
             let variable = flag.get_env().unwrap_or_else(|| panic!("{name} has no variable"));

@@ -6,4 +6,5 @@ pub(crate) mod console;
 pub(crate) mod journal;
 pub(crate) mod metrics;
 pub(crate) mod monitor;
+pub(crate) mod queue_settings;
 pub(crate) mod runtime;

@@ -12,7 +12,7 @@ mod change;
 pub(super) mod common;
 mod configure;
 mod export;
-mod flags;
+pub(super) mod flags;
 mod import;
 mod inspect;
 pub(super) mod lookup;

@@ -22,12 +22,51 @@ pub struct Overrides {
     pub policy: Policy,
     /// Likewise its dead-letter queue.
     pub dead_queue: Option<String>,
+    values: Values,
+}
+
+/// All settings in the form of a request, for the commands. They go through a table instead of naming each field.
+#[derive(Clone, PartialEq, Debug)]
+pub(super) struct Values(pub(super) Box<proto::SetQueueRequest>);
+
+/// A request has no floating-point numbers.
+impl Eq for Values {}
+
+impl Values {
+    pub(super) fn new(
+        paused: bool,
+        lease_duration: Option<prost_types::Duration>,
+        attempts: u32,
+        policy: &proto::Policy,
+    ) -> Self {
+        let (paused, max_attempts, policy) = (Some(paused), Some(attempts), Some(policy.clone()));
+        Self(Box::new(proto::SetQueueRequest {
+            paused,
+            lease_duration,
+            max_attempts,
+            policy,
+            ..Default::default()
+        }))
+    }
+}
+
+impl Overrides {
+    /// The values that return, as the response has them.
+    pub(crate) fn values(&self) -> &proto::SetQueueRequest {
+        &self.values.0
+    }
 }
 
 impl From<proto::Overrides> for Overrides {
     fn from(overrides: proto::Overrides) -> Self {
         let mut policy = overrides.policy.unwrap_or_default();
         Self {
+            values: Values::new(
+                overrides.paused,
+                overrides.lease_duration,
+                overrides.max_attempts,
+                &policy,
+            ),
             settings: overrides.settings,
             paused: overrides.paused,
             lease: overrides.lease_duration.and_then(proto::length).unwrap_or_default(),
@@ -69,20 +108,5 @@ impl QueueUpdate {
     #[must_use]
     pub fn clear_overrides(self) -> Self {
         self.clear_override("*")
-    }
-
-    /// The [names](Overrides::settings) of the settings that it changes.
-    pub(crate) fn settings(&self) -> Vec<&'static str> {
-        let (request, policy) = (&self.0, self.0.policy.clone().unwrap_or_default());
-        macro_rules! named {
-            ($message:ident: $($field:ident)*) => {
-                [$($message.$field.is_some().then_some(stringify!($field))),*].into_iter().flatten()
-            };
-        }
-        let of_policy = named!(policy: max_items max_bytes max_leased max_leased_per_group rate rate_per_group retry_delay
-            max_retry_delay retry_jitter keep_keys key_window keep_dead max_age max_idle dead_queue exempt_wakes
-            keep_arguments);
-        let hourly = policy.max_per_hour.map(|_| "rate");
-        named!(request: paused lease_duration max_attempts).chain(of_policy).chain(hourly).collect()
     }
 }

@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::overrides::Values;
 use super::{Overrides, duration, given};
 use crate::model::operation::work::limits::DEFAULT_ATTEMPTS;
 use crate::net::proto;
 
 /// Changes to a queue's settings and policy. The default changes nothing. Times are rounded up to seconds.
 #[derive(Clone, PartialEq, Default, Debug)]
-pub struct QueueUpdate(pub(super) proto::SetQueueRequest);
+pub struct QueueUpdate(pub(crate) proto::SetQueueRequest);
 
 impl QueueUpdate {
     /// Whether the queue hands out nothing.
@@ -325,6 +326,7 @@ pub struct QueueInfo {
     /// How many jobs failed their last attempt, or expired.
     pub dead: u64,
     policy: Policy,
+    values: Values,
     children: u64,
     waiting_parents: u64,
     waiting_for_signals: u64,
@@ -342,6 +344,11 @@ impl QueueInfo {
     /// Its policy.
     pub fn policy(&self) -> Policy {
         self.policy
+    }
+
+    /// Its settings as the response has them.
+    pub(crate) fn values(&self) -> &proto::SetQueueRequest {
+        &self.values.0
     }
 
     /// The bytes of the bodies and headers of its items, in all states.
@@ -400,6 +407,7 @@ impl From<proto::Queue> for QueueInfo {
     fn from(queue: proto::Queue) -> Self {
         let mut policy = queue.policy.unwrap_or_default();
         Self {
+            values: Values::new(queue.paused, queue.lease_duration, queue.max_attempts, &policy),
             name: queue.name,
             id: queue.queue_id,
             paused: queue.paused,

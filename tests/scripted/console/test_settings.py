@@ -70,7 +70,7 @@ def test_a_burst_is_edited_and_the_attempts_of_tasks_are_shown(alone, page):
     alone.call("SetQueue", queue="mail", policy={"rate": {"count": 500, "period": "86400s"}}, taskAttempts={"shop.sync": 25})
     page.goto(alone.url("#/queues/mail"))
     settings = page.locator("#settings")
-    expect(settings).to_contain_text("Max attempts20, the defaultMax attempts of tasksshop.sync: 25First")
+    expect(settings).to_contain_text("Max attempts20, the defaultMax attempts of tasksshop.sync: 25Max jobs")
     change(page, override=False, Burst="many")
     expect(page.locator("dialog .error")).to_have_text("Rate limit: write a whole number, not many")
     press(page, "Cancel")

@@ -7,13 +7,15 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use serde::Serialize;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use crate::cli::output::record::FailureRecord;
 use crate::client::{
-    Cause, Children, Failure, Job, JobFailure, JobSource, Overrides, Policy, QueueInfo, Saved,
-    Schedule, Signal, SignalWait, WaitState,
+    Cause, Children, Failure, Job, JobFailure, JobSource, Overrides, QueueInfo, Saved, Schedule,
+    Signal, SignalWait, WaitState,
 };
+use crate::net::proto::{self, SetQueueRequest};
+use crate::server::queue_settings::{self, SETTINGS};
 
 pub(crate) const CAUSES: [(&str, Cause); 3] =
     [("failed", Cause::Failed), ("expired", Cause::Expired), ("cancelled", Cause::Cancelled)];
@@ -295,9 +297,8 @@ impl<'a> From<&'a Schedule> for ScheduleRecord<'a> {
 pub(crate) struct QueueRecord<'a> {
     name: &'a str,
     queue_id: i64,
-    paused: bool,
-    lease_ms: u128,
-    max_attempts: u32,
+    #[serde(flatten)]
+    settings: SettingsRecord,
     ready: u64,
     leased: u64,
     delayed: u64,
@@ -309,7 +310,6 @@ pub(crate) struct QueueRecord<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     waiting_for_signals: Option<u64>,
     bytes: u64,
-    policy: PolicyRecord<'a>,
     #[serde(skip_serializing_if = "Option::is_none")]
     overrides: Option<OverridesRecord<'a>>,
     /// A list of queues has none of these.
@@ -326,9 +326,7 @@ impl<'a> From<&'a QueueInfo> for QueueRecord<'a> {
         Self {
             name: &queue.name,
             queue_id: queue.id,
-            paused: queue.paused,
-            lease_ms: queue.lease.as_millis(),
-            max_attempts: queue.max_attempts,
+            settings: queue.values().into(),
             ready: queue.ready,
             leased: queue.leased,
             delayed: queue.delayed,
@@ -340,7 +338,6 @@ impl<'a> From<&'a QueueInfo> for QueueRecord<'a> {
             task_attempts: queue.task_attempts(),
             on_failure: queue.on_failure(),
             bytes: queue.bytes(),
-            policy: PolicyRecord::new(queue.policy(), queue.dead_queue()),
             annotations: queue.annotations(),
         }
     }
@@ -350,86 +347,52 @@ impl<'a> From<&'a QueueInfo> for QueueRecord<'a> {
 #[derive(Serialize)]
 struct OverridesRecord<'a> {
     settings: &'a [String],
-    paused: bool,
-    lease_ms: u128,
-    max_attempts: u32,
-    policy: PolicyRecord<'a>,
+    #[serde(flatten)]
+    beneath: SettingsRecord,
 }
 
 impl<'a> From<&'a Overrides> for OverridesRecord<'a> {
     fn from(overrides: &'a Overrides) -> Self {
-        Self {
-            settings: &overrides.settings,
-            paused: overrides.paused,
-            lease_ms: overrides.lease.as_millis(),
-            max_attempts: overrides.max_attempts,
-            policy: PolicyRecord::new(overrides.policy, overrides.dead_queue.as_deref()),
-        }
+        Self { settings: &overrides.settings, beneath: overrides.values().into() }
     }
 }
 
+/// A key for each setting that the response has. Times are milliseconds.
 #[derive(Serialize)]
-struct PolicyRecord<'a> {
-    max_items: u64,
-    max_bytes: u64,
-    max_leased: u32,
-    max_per_hour: u32,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    rate: Option<RateRecord>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    rate_per_group: Option<RateRecord>,
-    max_leased_per_group: u32,
-    retry_delay_ms: u128,
-    max_retry_delay_ms: u128,
-    retry_jitter: bool,
-    keep_keys_ms: u128,
-    keep_dead_ms: u128,
-    max_age_ms: u128,
-    max_idle_ms: u128,
-    key_window_ms: u128,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    dead_queue: Option<&'a str>,
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    exempt_wakes: bool,
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    keep_arguments: bool,
+struct SettingsRecord {
+    #[serde(flatten)]
+    outer: Map<String, Value>,
+    policy: Map<String, Value>,
 }
 
-#[derive(Serialize)]
-struct RateRecord {
-    count: u32,
-    period_ms: u128,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    burst: Option<u32>,
-}
+impl From<&SetQueueRequest> for SettingsRecord {
+    fn from(values: &SetQueueRequest) -> Self {
+        use queue_settings::Value::{Number, Queue, Rate, Switch, Time};
 
-impl<'a> PolicyRecord<'a> {
-    fn new(policy: Policy, dead_queue: Option<&'a str>) -> Self {
-        let rate = |it: crate::client::Rate| RateRecord {
-            count: it.count,
-            period_ms: it.period.as_millis(),
-            burst: Some(it.burst).filter(|burst| *burst > 0),
-        };
-        Self {
-            max_items: policy.max_items,
-            max_bytes: policy.max_bytes,
-            max_leased: policy.max_leased,
-            max_per_hour: policy.max_per_hour,
-            rate: policy.rate.map(rate),
-            rate_per_group: policy.rate_per_group.map(rate),
-            max_leased_per_group: policy.max_leased_per_group,
-            retry_delay_ms: policy.retry_delay.as_millis(),
-            max_retry_delay_ms: policy.max_retry_delay.as_millis(),
-            retry_jitter: policy.retry_jitter,
-            keep_keys_ms: policy.keep_keys.as_millis(),
-            keep_dead_ms: policy.keep_dead.as_millis(),
-            max_age_ms: policy.max_age.as_millis(),
-            max_idle_ms: policy.max_idle.as_millis(),
-            key_window_ms: policy.key_window.as_millis(),
-            dead_queue,
-            exempt_wakes: policy.exempt_wakes,
-            keep_arguments: policy.keep_arguments,
+        let (mut outer, mut policy) = (Map::new(), Map::new());
+        for setting in SETTINGS {
+            let (unit, value) = match (setting.get)(values) {
+                Some(Switch(is_on)) => ("", json!(is_on)),
+                Some(Number(number)) => ("", json!(number)),
+                Some(Time(time)) => ("_ms", json!(time.as_millis())),
+                Some(Rate(rate)) => ("", rate_record(rate)),
+                Some(Queue(name)) if !name.is_empty() => ("", json!(name)),
+                _ => continue,
+            };
+            let record = if setting.in_policy { &mut policy } else { &mut outer };
+            record.insert(format!("{}{unit}", setting.short_name()), value);
         }
+        let hourly = values.policy.as_ref().map_or(0, proto::Policy::max_per_hour);
+        policy.insert("max_per_hour".to_owned(), hourly.into());
+        Self { outer, policy }
+    }
+}
+
+fn rate_record(proto::Rate { count, period, burst }: proto::Rate) -> Value {
+    let period_ms = period.and_then(proto::length).unwrap_or_default().as_millis();
+    match burst {
+        0 => json!({ "count": count, "period_ms": period_ms }),
+        _ => json!({ "count": count, "period_ms": period_ms, "burst": burst }),
     }
 }
 

@@ -13,7 +13,7 @@ use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
 use crate::cli::output::paste::quoted_visibly;
 use crate::cli::queues::common::caller::Caller;
 use crate::cli::queues::common::output::{named, print};
-use crate::cli::queues::flags::policy::size;
+use crate::cli::queues::flags::settings::size;
 use crate::cli::status::resources::{self, Listed, MOST_HOLDERS, by_replica, newest};
 use crate::model::operation::work::limits::{MAX_LIMIT, MAX_NAME};
 use crate::model::operation::{is_prefix, prefix_of};

@@ -1,23 +1,22 @@
 //! `ftqueue set`, `pause` and `resume`: a queue's settings.
 
 use std::io;
-use std::time::Duration;
 
 use clap::Args;
 
 use crate::cli::exit::Exit;
-use crate::cli::flags::arguments::positive_duration;
 use crate::cli::queues::common::caller::Caller;
 use crate::cli::queues::common::json::QueueRecord;
 use crate::cli::queues::common::output::{named, tell};
-use crate::cli::queues::flags::options::{format_length, header, short_text};
+use crate::cli::queues::flags::options::{header, short_text};
 use crate::cli::queues::flags::overrides::{self, OverrideArguments};
-use crate::cli::queues::flags::policy::{PolicyArguments, phrases};
 use crate::cli::queues::flags::queue::QueueArguments;
+use crate::cli::queues::flags::settings::SettingArguments;
+use crate::cli::queues::flags::values::phrases;
 use crate::cli::queues::lookup::{names, workers};
 use crate::cli::queues::select::letters;
 use crate::cli::queues::select::prefix::{self, Target, TargetArguments};
-use crate::client::{QueueInfo, QueueUpdate};
+use crate::client::{Overrides, QueueInfo, QueueUpdate};
 use crate::model::text::{shown, shown_apart};
 
 /// The arguments of `set`.
@@ -42,13 +41,8 @@ pub(crate) struct SetArguments {
     #[command(flatten)]
     queue: QueueArguments,
 
-    /// Visibility timeout: how long a worker has a job before another one gets it, from 1s to 12h; 1m in a new queue
-    #[arg(long = "lease", value_name = "TIME", value_parser = positive_duration)]
-    lease_of_queue: Option<Duration>,
-
-    /// After how many failed attempts a job is dead; 0 for never; 20 in a new queue
-    #[arg(long, value_name = "N")]
-    max_attempts: Option<u32>,
+    #[command(flatten)]
+    settings: SettingArguments,
 
     /// Return to the default of 20 attempts, which --task-attempts can exceed
     #[arg(long, conflicts_with_all = ["max_attempts", "is_override"])]
@@ -58,8 +52,6 @@ pub(crate) struct SetArguments {
     #[arg(long, value_name = "TASK=N", value_parser = attempts_of_task)]
     task_attempts: Vec<(String, u32)>,
 
-    #[command(flatten)]
-    policy: PolicyArguments,
     #[command(flatten)]
     overrides: OverrideArguments,
 
@@ -94,11 +86,9 @@ fn attempts_of_task(text: &str) -> Result<(String, u32), String> {
 pub(crate) async fn set(arguments: SetArguments) -> io::Result<Exit> {
     let SetArguments {
         queue,
-        lease_of_queue: lease,
-        max_attempts,
+        mut settings,
         default_attempts,
         task_attempts,
-        mut policy,
         overrides,
         on_failure,
         no_on_failure,
@@ -111,22 +101,18 @@ pub(crate) async fn set(arguments: SetArguments) -> io::Result<Exit> {
         return Ok(Exit::Usage);
     }
     let caller = queue.caller();
-    if policy.omits_burst() {
+    if settings.omits_burst() {
         let present = match caller.client.describe_queue(&queue.name).await {
             Ok(present) => present,
             Err(error) => return names::failed(&caller, "set", &queue.name, &error).await,
         };
-        // A plain change is one of the values beneath the overrides.
-        let policy_of = |it: QueueInfo| {
-            let beneath = it.overrides().filter(|_| !overrides.is_override);
-            beneath.map_or_else(|| it.policy(), |it| it.policy)
-        };
-        if let Some(present) = present.map(policy_of) {
-            policy.keep_bursts(&present);
+        if let Some(present) = present {
+            // A plain change is one of the values beneath the overrides.
+            let beneath = present.overrides().filter(|_| !overrides.is_override);
+            settings.keep_bursts(beneath.map_or_else(|| present.values(), Overrides::values));
         }
     }
-    let update = lease.into_iter().fold(QueueUpdate::default(), QueueUpdate::lease);
-    let update = policy.apply(max_attempts.into_iter().fold(update, QueueUpdate::max_attempts));
+    let update = settings.update();
     let update = annotations.into_iter().fold(update, |it, (key, value)| it.annotation(key, value));
     let update = remove_annotations.into_iter().fold(update, QueueUpdate::remove_annotation);
     let update = on_failure.into_iter().fold(update, |it, task| it.on_failure(task, true));
@@ -134,7 +120,9 @@ pub(crate) async fn set(arguments: SetArguments) -> io::Result<Exit> {
     let update =
         task_attempts.iter().fold(update, |it, (task, most)| it.task_attempts(task, *most));
     let update = if default_attempts { update.default_attempts() } else { update };
-    let (changed, update) = (update.settings(), overrides.apply(update));
+    let changed =
+        settings.given().map(|it| it.name).chain(default_attempts.then_some("max_attempts"));
+    let (changed, update) = (Vec::from_iter(changed), overrides.apply(update));
     if overrides.is_override && changed.is_empty() {
         tell("--override needs a setting, as in --max-leased 2 --override");
         return Ok(Exit::Usage);
@@ -150,18 +138,20 @@ pub(crate) async fn set(arguments: SetArguments) -> io::Result<Exit> {
     };
     match set {
         Ok(queue) => {
-            if let Some(dead_queue) = &policy.dead_queue {
+            if let Some(dead_queue) = settings.dead_queue() {
                 warn_if_missing(&caller, dead_queue).await;
             }
             let exit = caller.done(&settings_of(&queue), &QueueRecord::from(&queue))?;
             warn_if_capped(&queue, &task_attempts);
             letters::warn_if_left(&queue, &letters);
-            if !task_attempts.is_empty() || overrides.is_override && max_attempts.is_some() {
+            if !task_attempts.is_empty()
+                || overrides.is_override && changed.contains(&"max_attempts")
+            {
                 caller.hint(
                     "note: if a task's code has lower max attempts, its workers still stop there",
                 );
             }
-            if let Some(note) = policy.note_on_groups(&queue.policy()) {
+            if let Some(note) = settings.note_on_groups(&queue.policy()) {
                 caller.hint(&format!("note: {note}"));
             }
             let is_hidden = !overrides.is_override && overrides::warn_if_hidden(&queue, &changed);
@@ -204,13 +194,7 @@ fn warn_if_capped(queue: &QueueInfo, asked: &[(String, u32)]) {
 
 /// One line, and one more for each override, task with its own attempts, failure handler and annotation.
 fn settings_of(queue: &QueueInfo) -> String {
-    let attempts = match queue.max_attempts {
-        0 => "attempts without limit".to_owned(),
-        1 => "1 attempt".to_owned(),
-        most => format!("{most} attempts"),
-    };
     let paused = if queue.paused { ", paused" } else { "" };
-    let policy: String = phrases(queue).iter().map(|phrase| format!(", {phrase}")).collect();
     let line = |(key, value): (&String, _)| format!("\n  {} = {}", shown_apart(key), shown(value));
     let annotations: String = queue.annotations().iter().map(line).collect();
     let handler = |task: &String| format!("\n  failure handler for {}", shown_apart(task));
@@ -219,10 +203,8 @@ fn settings_of(queue: &QueueInfo) -> String {
     let of_task =
         |(task, most): (&String, _)| format!("\n  max attempts of {}: {most}", shown_apart(task));
     let tasks: String = queue.task_attempts().iter().map(of_task).collect();
-    let (name, lease) = (named(&queue.name), format_length(queue.lease));
-    format!(
-        "{name}: lease {lease}, {attempts}{policy}{paused}{overrides}{tasks}{handlers}{annotations}"
-    )
+    let (name, settings) = (named(&queue.name), phrases(queue).join(", "));
+    format!("{name}: {settings}{paused}{overrides}{tasks}{handlers}{annotations}")
 }
 
 /// The arguments of `pause`.

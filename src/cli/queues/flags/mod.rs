@@ -3,7 +3,8 @@
 pub(super) mod filter;
 pub(super) mod options;
 pub(super) mod overrides;
-pub(super) mod policy;
 pub(super) mod queue;
 pub(super) mod rate;
+pub(crate) mod settings;
+pub(super) mod values;
 pub(super) mod variables;

@@ -1,95 +1,25 @@
 //! Overrides: the flags of `ftqueue set` for them, and what the commands say of them.
 
-use std::time::Duration;
-
-use bytesize::ByteSize;
 use clap::Args;
 
-use super::options::format_length;
-use super::rate::Rate;
+use super::values::text;
 use crate::cli::output::paste::quoted_visibly;
 use crate::cli::queues::common::caller::Caller;
-use crate::cli::queues::common::output::{named, tell};
-use crate::client::{CallError, Client, Policy, QueueInfo, QueueUpdate};
+use crate::cli::queues::common::output::tell;
+use crate::client::{CallError, Client, QueueInfo, QueueUpdate};
 use crate::model::text::shown;
+use crate::server::queue_settings::{Kind, SETTINGS, Setting};
 
-/// The limits that operators change in an incident, and that workers can declare.
-const LIMITS: [&str; 7] = [
-    "max_attempts",
-    "max_items",
-    "max_bytes",
-    "max_leased",
-    "max_leased_per_group",
-    "rate",
-    "rate_per_group",
-];
-
-/// A queue's settings, with or without its overrides.
-struct Values<'a> {
-    paused: bool,
-    lease: Duration,
-    max_attempts: u32,
-    policy: Policy,
-    dead_queue: Option<&'a str>,
-}
-
-/// A setting's value in words.
-type Show = fn(&Values<'_>) -> String;
-
-/// Each setting by its name in the API.
-const SETTINGS: [(&str, Show); 20] = [
-    ("paused", |it| switch(it.paused)),
-    ("lease_duration", |it| format_length(it.lease)),
-    ("max_attempts", |it| limit(it.max_attempts.into())),
-    ("max_items", |it| limit(it.policy.max_items)),
-    ("max_bytes", |it| match it.policy.max_bytes {
-        0 => limit(0),
-        bytes => ByteSize(bytes).to_string(),
-    }),
-    ("max_leased", |it| limit(it.policy.max_leased.into())),
-    ("max_leased_per_group", |it| limit(it.policy.max_leased_per_group.into())),
-    ("rate", |it| rate(Rate::of(&it.policy))),
-    ("rate_per_group", |it| rate(Rate::of_groups(&it.policy))),
-    ("exempt_wakes", |it| switch(it.policy.exempt_wakes)),
-    ("keep_arguments", |it| switch(it.policy.keep_arguments)),
-    ("retry_delay", |it| time(it.policy.retry_delay)),
-    ("max_retry_delay", |it| time(it.policy.max_retry_delay)),
-    ("retry_jitter", |it| switch(it.policy.retry_jitter)),
-    ("keep_keys", |it| time(it.policy.keep_keys)),
-    ("key_window", |it| time(it.policy.key_window)),
-    ("dead_queue", |it| it.dead_queue.map_or_else(|| switch(false), named)),
-    ("keep_dead", |it| time(it.policy.keep_dead)),
-    ("max_age", |it| time(it.policy.max_age)),
-    ("max_idle", |it| time(it.policy.max_idle)),
-];
-
-fn switch(is_on: bool) -> String {
-    if is_on { "on" } else { "off" }.to_owned()
-}
-
-fn limit(most: u64) -> String {
-    if most == 0 { "no limit".to_owned() } else { most.to_string() }
-}
-
-fn rate(rate: Option<Rate>) -> String {
-    rate.map_or_else(|| limit(0), |rate| rate.to_string())
-}
-
-fn time(time: Duration) -> String {
-    if time.is_zero() { switch(false) } else { format_length(time) }
-}
-
-/// A setting's flag, without its hyphens in front.
-fn flag_of(name: &str) -> String {
-    name.trim_end_matches("_duration").replace('_', "-")
+fn named(name: &str) -> Option<&'static Setting> {
+    SETTINGS.iter().find(|it| it.name == name)
 }
 
 /// Reads a flag's name, or that in the API.
 fn setting(text: &str) -> Result<String, String> {
-    let mut names = SETTINGS.iter().map(|(name, _)| *name);
-    let found = names.find(|name| *name == text || flag_of(name) == text.trim_start_matches('-'));
+    let found =
+        SETTINGS.iter().find(|it| it.name == text || it.flag() == text.trim_start_matches('-'));
     let expected = "expected the name of a setting's flag, such as max-leased or rate";
-    found.map(str::to_owned).ok_or_else(|| expected.to_owned())
+    found.map(|it| it.name.to_owned()).ok_or_else(|| expected.to_owned())
 }
 
 /// The flags for overrides.
@@ -121,29 +51,21 @@ impl OverrideArguments {
 
     /// Whether a starting worker can undo a limit that an operator has changed by these flags and settings.
     pub(crate) fn can_be_undone(&self, changed: &[&str]) -> bool {
-        !self.is_override && changed.iter().any(|name| LIMITS.contains(name))
+        let mut changed = changed.iter().filter_map(|name| named(name));
+        !self.is_override && changed.any(|it| it.is_limit && it.kind != Kind::Delay)
     }
 }
 
 /// A line for each override, with the value that returns when it is cleared.
 pub(crate) fn lines(queue: &QueueInfo) -> Vec<String> {
     let Some(overrides) = queue.overrides() else { return Vec::new() };
-    let policy = queue.policy();
-    let (paused, lease, max_attempts) = (queue.paused, queue.lease, queue.max_attempts);
-    let held = Values { paused, lease, max_attempts, policy, dead_queue: queue.dead_queue() };
-    let beneath = Values {
-        paused: overrides.paused,
-        lease: overrides.lease,
-        max_attempts: overrides.max_attempts,
-        policy: overrides.policy,
-        dead_queue: overrides.dead_queue.as_deref(),
-    };
-    let line = |name: &String| {
+    let line = |name: &String| match named(name) {
+        Some(setting) => {
+            let [held, beneath] = [queue.values(), overrides.values()].map(|it| text(setting, it));
+            format!("override {} = {held} (once cleared: {beneath})", setting.flag())
+        }
         // A newer replica can have further settings.
-        let show = SETTINGS.iter().find(|(known, _)| known == name).map(|(_, show)| show);
-        let values =
-            show.map(|show| format!(" = {} (once cleared: {})", show(&held), show(&beneath)));
-        format!("override {}{}", shown(flag_of(name)), values.unwrap_or_default())
+        None => format!("override {}", shown(name)),
     };
     overrides.settings.iter().map(line).collect()
 }
@@ -152,7 +74,7 @@ pub(crate) fn lines(queue: &QueueInfo) -> Vec<String> {
 pub(crate) fn warn_if_hidden(queue: &QueueInfo, changed: &[&str]) -> bool {
     let overridden = queue.overrides().into_iter().flat_map(|it| &it.settings);
     let hidden: Vec<_> = overridden.filter(|name| changed.contains(&name.as_str())).collect();
-    for flag in hidden.iter().map(|name| flag_of(name)) {
+    for flag in hidden.iter().filter_map(|name| named(name)).map(Setting::flag) {
         tell(&format!(
             "warning: an override of {flag} hides this change until you run `ftqueue set {} --clear-override {flag}`",
             quoted_visibly(&queue.name)

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use super::options::format_length;
 use crate::cli::flags::arguments::duration;
-use crate::client::{self, Policy, QueueUpdate};
 use crate::model::operation::work::limits::HOUR;
+use crate::net::proto;
 
 const EXPECTED: &str =
     "expected a whole number and a period, such as 10/s, 100/min, 1/10s or 500/day; or 0";
@@ -23,41 +23,28 @@ pub(crate) struct Rate {
     burst: u32,
 }
 
-impl From<client::Rate> for Rate {
-    fn from(rate: client::Rate) -> Self {
-        Self { count: rate.count, seconds: rate.period.as_secs(), burst: rate.burst }
+impl From<proto::Rate> for Rate {
+    fn from(proto::Rate { count, period, burst }: proto::Rate) -> Self {
+        Self { count, seconds: period.and_then(proto::length).unwrap_or_default().as_secs(), burst }
     }
 }
 
+impl From<Rate> for proto::Rate {
+    fn from(Rate { count, seconds, burst }: Rate) -> Self {
+        Self { count, period: Duration::from_secs(seconds).try_into().ok(), burst }
+    }
+}
+
+/// Turns a policy's rate into `max_per_hour` if that says the same.
+pub(super) fn prefer_hourly(policy: &mut proto::Policy) {
+    policy.max_per_hour =
+        policy.rate.filter(|it| it.burst == 0).and_then(|it| Rate::from(it).per_hour());
+    policy.rate = policy.rate.filter(|_| policy.max_per_hour.is_none());
+}
+
 impl Rate {
-    /// That of a policy, if it has one.
-    pub(crate) fn of(policy: &Policy) -> Option<Self> {
-        match policy.rate {
-            Some(rate) => Some(rate.into()),
-            None => (policy.max_per_hour > 0).then(|| Self::of_hour(policy.max_per_hour)),
-        }
-    }
-
-    /// That of each group, if there is one.
-    pub(crate) fn of_groups(policy: &Policy) -> Option<Self> {
-        policy.rate_per_group.map(Self::from)
-    }
-
-    pub(crate) fn with_burst(self, burst: Option<u32>) -> Self {
-        Self { burst: burst.unwrap_or(0), ..self }
-    }
-
-    /// The burst that this rate takes over from an earlier one, if there is any.
-    pub(crate) fn burst_from(self, earlier: Option<Self>) -> Option<u32> {
-        Some(earlier?.burst.min(self.count)).filter(|burst| *burst > 0)
-    }
-
-    pub(crate) fn is_limit(self) -> bool {
-        self.count > 0
-    }
-
     /// With the shortest unit that keeps it exact.
-    fn of_hour(count: u32) -> Self {
+    pub(super) fn of_hour(count: u32) -> Self {
         let is_exact = |seconds: &u32| count.is_multiple_of(HOUR / seconds);
         let seconds = HOURLY.into_iter().find(is_exact).unwrap_or(HOUR);
         Self { count: count / (HOUR / seconds), seconds: seconds.into(), burst: 0 }
@@ -67,19 +54,6 @@ impl Rate {
         let seconds =
             HOURLY.into_iter().find(|it| self.count == 0 || self.seconds == u64::from(*it));
         self.count.checked_mul(HOUR / seconds?)
-    }
-
-    pub(crate) fn apply_to_groups(self, update: QueueUpdate) -> QueueUpdate {
-        update.rate_per_group_with_burst(self.count, Duration::from_secs(self.seconds), self.burst)
-    }
-
-    pub(crate) fn apply(self, update: QueueUpdate) -> QueueUpdate {
-        match self.per_hour().filter(|_| self.burst == 0) {
-            Some(count) => update.max_per_hour(count),
-            None => {
-                update.rate_with_burst(self.count, Duration::from_secs(self.seconds), self.burst)
-            }
-        }
     }
 }
 

@@ -6,7 +6,8 @@ import { h } from "./dom.js";
 import { seconds } from "./format.js";
 import { flawOf, LINK, PLACEHOLDERS, templatesOf } from "./links.js";
 import { entered } from "./parts.js";
-import { labelOf, loadSettings, rateOf } from "./settings.js";
+import { SETTINGS } from "./setting-table.js";
+import { labelOf, loadSettings, settingValue } from "./settings.js";
 import { line } from "./text.js";
 
 /** @typedef {import("./dom.js").Content} Content */
@@ -14,14 +15,11 @@ import { line } from "./text.js";
 /**
  * How a setting is entered. Each input has a label, a text, and what its empty text means.
  * @typedef {object} Editor
- * @property {string} name of the setting
  * @property {{ label: string, text: string, hint: string }[]} inputs
  * @property {(texts: string[]) => unknown} parse gives the value for SetQueue
  */
 
 const UNITS = new Map(Object.entries({ d: 86400, h: 3600, m: 60, min: 60, s: 1 }));
-/** The settings that SetQueue has outside its policy. */
-const OUTSIDE = ["lease_duration", "max_attempts"];
 
 /** @param {string} text */
 function parseCount(text) {
@@ -43,25 +41,24 @@ function timeText(duration) {
   return duration ? `${seconds(duration) / factor}${unit}` : "";
 }
 
-/** @param {Settings} settings @returns {Editor[]} */
-function editors({ leaseDuration, maxAttempts, policy = {} }) {
-  /** @type {(name: string, value: number | string | undefined) => Editor} */
-  const limit = (name, value) => ({
-    name,
-    inputs: [{ label: labelOf(name), text: String(Number(value) || ""), hint: "no limit" }],
-    parse: ([text = ""]) => parseCount(text),
-  });
-  /** @type {(name: string, value: string | undefined) => Editor} */
-  const time = (name, value) => ({
-    name,
-    inputs: [{ label: labelOf(name), text: timeText(value), hint: "30s, 5m, 2h" }],
-    parse: ([text = ""]) => parseTime(text),
-  });
-  /** @type {(name: string, value: Queues.Rate | undefined, of: string) => Editor} */
-  const rate = (name, value, of) => ({
-    name,
+/**
+ * @param {import("./setting-table.js").Setting} setting a number, a time or a rate
+ * @param {Settings} settings
+ * @returns {Editor}
+ */
+function editor(setting, settings) {
+  const { label, kind } = setting;
+  const value = settingValue(setting, settings);
+  if (kind === "time" || kind === "delay") {
+    return { inputs: [{ label, text: timeText(value), hint: "30s, 5m, 2h" }], parse: ([text = ""]) => parseTime(text) };
+  }
+  if (kind !== "rate") {
+    return { inputs: [{ label, text: String(Number(value) || ""), hint: "no limit" }], parse: ([text = ""]) => parseCount(text) };
+  }
+  const of = label.match(/ per .*/)?.[0] ?? "";
+  return {
     inputs: [
-      { label: labelOf(name), text: String(value?.count ?? ""), hint: "no limit" },
+      { label, text: String(value?.count ?? ""), hint: "no limit" },
       { label: `Period${of}`, text: timeText(value?.period ?? "1s"), hint: "1s, 1m, 1h, 1d" },
       { label: `Burst${of}`, text: String(value?.burst || ""), hint: "spread evenly" },
     ],
@@ -69,18 +66,7 @@ function editors({ leaseDuration, maxAttempts, policy = {} }) {
       parseCount(count) > 0
         ? { count: parseCount(count), period: parseTime(period), burst: parseCount(burst) || undefined }
         : { count: 0, period: "1s" },
-  });
-  return [
-    limit("max_leased", policy.maxLeased),
-    limit("max_leased_per_group", policy.maxLeasedPerGroup),
-    limit("max_items", policy.maxItems),
-    rate("rate", rateOf(policy), ""),
-    rate("rate_per_group", policy.ratePerGroup, " per group"),
-    limit("max_attempts", maxAttempts),
-    time("retry_delay", policy.retryDelay),
-    time("max_retry_delay", policy.maxRetryDelay),
-    time("lease_duration", leaseDuration),
-  ];
+  };
 }
 
 /**
@@ -110,7 +96,7 @@ async function store(queue, names, request) {
 /** @param {string} queue */
 export function editLimits(queue) {
   withSettings(queue, (settings) => {
-    const all = editors(settings);
+    const all = SETTINGS.filter(({ is_limit }) => is_limit).map((setting) => ({ ...setting, ...editor(setting, settings) }));
     const fields = all.flatMap(({ name, inputs }) =>
       inputs.map(({ label, text, hint }) =>
         h("label", {}, label, h("input", { name, value: text, placeholder: hint, autocapitalize: "none", autocomplete: "off" })),
@@ -132,10 +118,10 @@ export function editLimits(queue) {
       });
       if (changes.length === 0) return "Nothing was changed.";
       // Protobuf's JSON also takes the names of the fields as they are declared.
-      const those = (/** @type {boolean} */ outside) =>
-        Object.fromEntries(changes.filter(([name]) => OUTSIDE.includes(name) === outside));
+      const those = (/** @type {boolean} */ inPolicy) =>
+        Object.fromEntries(changes.filter(([name]) => all.some((it) => it.name === name && it.in_policy === inPolicy)));
       const names = changes.map(([name]) => name);
-      return store(queue, names, { ...those(true), policy: those(false), asOverride: form.has("override") || undefined });
+      return store(queue, names, { ...those(false), policy: those(true), asOverride: form.has("override") || undefined });
     });
   });
 }

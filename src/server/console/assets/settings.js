@@ -4,17 +4,12 @@ import { call } from "./api.js";
 import { h } from "./dom.js";
 import { bytes, count, exactSpan, seconds } from "./format.js";
 import { command, facts, queueLink, section } from "./parts.js";
+import { SETTINGS } from "./setting-table.js";
 import { line, longName } from "./text.js";
 
 /** @typedef {import("./dom.js").Content} Content */
 /** The settings that hold, or those beneath the overrides. @typedef {Pick<Settings, "paused" | "leaseDuration" | "maxAttempts" | "policy">} Values */
-
-/**
- * @typedef {object} Setting
- * @property {string} label
- * @property {(values: Values & Queues.Policy) => Content} show nothing if it is off
- * @property {string} [off] what stands for that. Without it, the list leaves the setting out while it is off
- */
+/** @typedef {import("./setting-table.js").Setting} Setting */
 
 /** How much of an annotation is shown, in characters. */
 const ANNOTATION = 2000;
@@ -25,7 +20,7 @@ export async function loadSettings(name) {
 }
 
 /** A response can have a rate for an hour only as `maxPerHour`. @param {Queues.Policy} policy @returns {Queues.Rate | undefined} */
-export function rateOf({ rate, maxPerHour = 0 }) {
+function rateOf({ rate, maxPerHour = 0 }) {
   const period = [1, 60].find((unit) => maxPerHour % (3600 / unit) === 0) ?? 3600;
   return rate ?? (maxPerHour > 0 ? { count: (maxPerHour * period) / 3600, period: `${period}s` } : undefined);
 }
@@ -38,39 +33,43 @@ function rateText(rate) {
   return `${count(rate.count)} ${unit ?? `in ${exactSpan(period)}`}${rate.burst ? `, in bursts of up to ${count(rate.burst)}` : ""}`;
 }
 
-/** @param {number | string | undefined} amount */
-const limit = (amount, format = count) => Number(amount ?? 0) > 0 && format(amount);
-/** @param {string | undefined} duration */
-const time = (duration) => seconds(duration) > 0 && exactSpan(seconds(duration));
-const NO_LIMIT = "no limit";
+/**
+ * A setting's value as protobuf's JSON has it. Its type follows from the setting's kind.
+ * @param {Setting} setting
+ * @param {Values} values
+ */
+export function settingValue({ name, in_policy }, values) {
+  if (name === "rate") return rateOf(values.policy ?? {});
+  const field = name.replace(/_(.)/g, (_, letter) => letter.toUpperCase());
+  return Reflect.get((in_policy ? values.policy : values) ?? {}, field);
+}
 
-/** By the names that overrides have. @type {Map<string, Setting>} */
-const SETTINGS = new Map([
-  ["paused", { label: "Paused", show: (it) => it.paused && "yes" }],
-  ["lease_duration", { label: "Lease", show: (it) => time(it.leaseDuration) }],
-  ["max_attempts", { label: "Max attempts", show: (it) => limit(it.maxAttempts), off: NO_LIMIT }],
-  ["retry_delay", { label: "First retry delay", show: (it) => time(it.retryDelay) }],
-  ["max_retry_delay", { label: "Max retry delay", show: (it) => time(it.maxRetryDelay) }],
-  ["retry_jitter", { label: "Retry jitter", show: (it) => it.retryJitter && "on" }],
-  ["max_items", { label: "Max jobs", show: (it) => limit(it.maxItems), off: NO_LIMIT }],
-  ["max_bytes", { label: "Max bytes", show: (it) => limit(it.maxBytes, bytes), off: NO_LIMIT }],
-  ["max_leased", { label: "Concurrency limit", show: (it) => limit(it.maxLeased), off: NO_LIMIT }],
-  ["max_leased_per_group", { label: "Concurrency per group", show: (it) => limit(it.maxLeasedPerGroup), off: NO_LIMIT }],
-  ["rate", { label: "Rate limit", show: (it) => rateText(rateOf(it)), off: NO_LIMIT }],
-  ["rate_per_group", { label: "Rate limit per group", show: (it) => rateText(it.ratePerGroup), off: NO_LIMIT }],
-  ["exempt_wakes", { label: "Wakes", show: (it) => it.exemptWakes && "exempt from the rate limit per group" }],
-  ["keep_keys", { label: "Keys are kept", show: (it) => time(it.keepKeys) }],
-  ["key_window", { label: "Key window", show: (it) => time(it.keyWindow) && `${time(it.keyWindow)} from the push` }],
-  ["dead_queue", { label: "Dead-letter queue", show: (it) => it.deadQueue && queueLink(it.deadQueue), off: "none" }],
-  ["keep_arguments", { label: "Keep arguments", show: (it) => it.keepArguments && "their first 200 bytes", off: "off" }],
-  ["keep_dead", { label: "Dead jobs are kept", show: (it) => time(it.keepDead), off: "until they are removed" }],
-  ["max_age", { label: "Any job is removed after", show: (it) => time(it.maxAge), off: NO_LIMIT }],
-  ["max_idle", { label: "Deleted if idle for", show: (it) => time(it.maxIdle), off: NO_LIMIT }],
-]);
+/**
+ * Nothing if the setting is off.
+ * @param {Setting} setting
+ * @param {Values} values
+ * @returns {Content}
+ */
+function shownValue(setting, values) {
+  const value = settingValue(setting, values);
+  if (setting.kind === "queue") return value && queueLink(value);
+  const amount = (/** @type {typeof count} */ format) => Number(value ?? 0) > 0 && format(value);
+  const time = () => seconds(value) > 0 && exactSpan(seconds(value));
+  const texts = {
+    switch: () => value && "on",
+    count: () => amount(count),
+    size: () => amount(bytes),
+    time,
+    delay: time,
+    rate: () => rateText(value),
+  };
+  const text = texts[setting.kind]();
+  return text && setting.shown.replace("{}", text);
+}
 
 /** @param {string} name of a setting, also of a later release */
 export function labelOf(name) {
-  return SETTINGS.get(name)?.label ?? name;
+  return SETTINGS.find((setting) => setting.name === name)?.label ?? name;
 }
 
 /**
@@ -79,9 +78,9 @@ export function labelOf(name) {
  * @returns {Content}
  */
 export function settingText(name, values) {
-  const setting = SETTINGS.get(name);
+  const setting = SETTINGS.find((setting) => setting.name === name);
   if (!setting) return "unknown";
-  return setting.show({ ...values, ...values.policy }) || h("span.soft", {}, setting.off ?? (name === "paused" ? "no" : "off"));
+  return shownValue(setting, values) || h("span.soft", {}, setting.off || (name === "paused" ? "no" : "off"));
 }
 
 /** @param {Settings} settings */
@@ -98,10 +97,11 @@ function taskAttempts({ taskAttempts = {}, maxAttempts = 0, defaultAttempts }) {
 /** @param {Settings} settings */
 function settingList(settings) {
   const { overrides, onFailure = [] } = settings;
-  /** @type {(entry: [string, Setting]) => [Content, Content][]} */
-  const rows = ([name, { label, show, off }]) => {
+  /** @type {(setting: Setting) => [Content, Content][]} */
+  const rows = (setting) => {
+    const { name, label, off } = setting;
     const isOverride = overrides?.settings?.includes(name);
-    if (!isOverride && !off && !show({ ...settings, ...settings.policy })) return [];
+    if (!isOverride && !off && !shownValue(setting, settings)) return [];
     const tag = isOverride && [" ", h("span.tag.accent", {}, "override")];
     if (name !== "max_attempts") return [[label, [settingText(name, settings), tag]]];
     return [
@@ -109,10 +109,7 @@ function settingList(settings) {
       ["Max attempts of tasks", taskAttempts(settings)],
     ];
   };
-  return facts([
-    ...[...SETTINGS].flatMap(rows),
-    ["Failure handlers", onFailure.length > 0 && line(onFailure.join(", "), ANNOTATION)],
-  ]);
+  return facts([...SETTINGS.flatMap(rows), ["Failure handlers", onFailure.length > 0 && line(onFailure.join(", "), ANNOTATION)]]);
 }
 
 /** @param {Settings} settings */
