@@ -8,9 +8,10 @@ use crate::client::{CallError, Client};
 use crate::model::text::shown_apart;
 use crate::net::proto::{ListQueueStatusesRequest, QueueFinding, StatusResponse};
 
-/// How many queues are looked at, and how many of them in one call.
+/// How many queues are looked at.
 const MOST: u32 = 10_000;
-const PAGE: u32 = 1_000;
+/// How many of them one call takes. A busy replica must finish each call within the timeout.
+const PAGE: u32 = 250;
 
 #[derive(Default)]
 pub(super) struct Findings {

@@ -1,7 +1,6 @@
 //! Schedules that stop, and schedules that return.
 
 use serde_json::json;
-use tokio::task::JoinSet;
 
 use super::*;
 use crate::tool::{until, words};
@@ -68,22 +67,14 @@ async fn delete_says_that_a_declared_schedule_returns() {
 async fn status_finds_a_blocked_schedule_behind_a_full_page_of_queues() {
     let cluster = &Cluster::start_with(1, &[QUICK]).await;
     let client = &client_of(cluster);
-    let mut sends = JoinSet::new();
-    for number in 0..1_001 {
-        let client = client.clone();
-        sends.spawn(
-            async move { send(&client, &format!("q{number:04}"), [NewJob::new("x")]).await },
-        );
-        if sends.len() == 20 {
-            sends.join_next().await.unwrap().unwrap();
-        }
+    for number in 0..=250 {
+        send(client, &format!("q{number:03}"), [NewJob::new("x")]).await;
     }
-    sends.join_all().await;
-    said(cluster, "set q1000 --max-items 1");
-    every_second(cluster, "q1000", &[]);
-    until("the schedule is named", || blocked(cluster)[0]["queue"] == "q1000").await;
+    said(cluster, "set q250 --max-items 1");
+    every_second(cluster, "q250", &[]);
+    until("the schedule is named", || blocked(cluster)[0]["queue"] == "q250").await;
     let status = json(cluster, &["status"]).remove(0);
     // It is on the second page, and ranks first.
-    assert_eq!(status["queue_findings"][0]["queue"], "q1000");
+    assert_eq!(status["queue_findings"][0]["queue"], "q250");
     assert_eq!(status["unsearched_queues"], 0);
 }
