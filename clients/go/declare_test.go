@@ -130,8 +130,7 @@ func TestDriftNamesEachDifferenceAndDeclareMendsIt(t *testing.T) {
 schedule 'two': it is missing in the cluster
 schedule 'one': the code no longer has it
 subscription '.two': it is missing in the cluster
-on_failure of the task 'other' differs
-subscription '.one': the code does not have it`)
+on_failure of the task 'other' differs`)
 		s.declares("[one .one] 4 0")
 		s.is(two.worker.Declare(s.ctx), nil)
 		s.declares("[two .one .two] 2 0")

@@ -26,14 +26,16 @@ func (w *Worker) Declare(ctx context.Context) error {
 
 // Drift returns one line for each difference between the worker's declarations and the cluster. It changes nothing.
 // It covers settings and their overrides, schedules, subscriptions, failure handlers, the attempts of tasks, and renamed or moved tasks.
-// A schedule or a subscription that was set by hand gets a line too. It needs the permission read on the worker's queues.
+// What no deploy step would mend gets no line, except for an override. It needs the permission read on the worker's queues.
 func (w *Worker) Drift(ctx context.Context) (lines []string, _ error) {
 	response, err := w.declareOnce(ctx, api.ModeCheck)
 	if err != nil {
 		return nil, err
 	}
 	for _, difference := range response.Differences {
-		lines = append(lines, difference.Text)
+		if difference.Drift || difference.Kind == api.KindOverridden {
+			lines = append(lines, difference.Text)
+		}
 	}
 	return lines, nil
 }

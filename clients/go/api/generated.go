@@ -2180,7 +2180,7 @@ const (
 	// A deploy step: stores all, whichever releases run. It also turns off the failure handlers and max attempts that its tasks
 	// no longer have, and accepts renamed tasks.
 	ModeStore Mode = 1
-	// The same, and deletes the schedules of its queues that any app has declared, except its own.
+	// The same, and deletes the declared schedules of its queues that neither it nor another app's last release has.
 	ModePrune Mode = 2
 	// A dry run: changes nothing, and gives the differences. It needs only the permission `read`.
 	ModeCheck Mode = 3
@@ -2188,7 +2188,7 @@ const (
 	ModeWork Mode = 4
 	// The same for a worker that stores nothing, and counts for no release. It only gets the notices about its tasks.
 	ModeWatch Mode = 5
-	// A worker of MODE_WORK stops, so an older release can take over at once. Wait for its last call first.
+	// A worker of MODE_WORK stops, so an older release can take over at once. Only app and worker count. Wait for its last call first.
 	ModeLeave Mode = 6
 )
 

@@ -129,6 +129,51 @@ def test_a_renamed_topic_stays_subscribed_while_old_workers_run(client, before, 
     assert {it.pattern for it in client.list_subscriptions()} == {*after}
 
 
+@pytest.mark.parametrize("queue", ["default", "other"])
+def test_a_rollback_subscribes_to_the_old_name_of_a_topic_at_once(client, queue):
+    def worker(topics):
+        app = ftqueue.App(name="shop")
+        for number, (its_queue, topic) in enumerate(topics):
+            app.task(lambda job: None, name=f"notify{number}", queue=its_queue, topics=topic)
+        return Worker(app)
+
+    def patterns():
+        return sorted(it.pattern for it in client.list_subscriptions())
+
+    before = [("default", "a.old")]
+    worker(before).leave()
+    # With `other`, the old topic's subscriber has moved there, and must not get its events twice.
+    ahead = worker([("default", "a.new"), *([("other", "a.old")] if queue == "other" else [])])
+    back = worker(before)
+    for _ in range(2):
+        assert patterns() == ["a.new", "a.old"]
+        ahead.round()
+    back.leave()
+    ahead.round()
+    assert [it.pattern for it in client.list_subscriptions("default")] == ["a.new"]
+
+
+def test_a_worker_leaves_by_its_name_alone(client):
+    back, ahead = Worker(old()), Worker(new())
+    run(
+        client._session.call(
+            "Declare", pb.DeclareRequest(app="shop", worker=ahead.part._request.worker, mode="MODE_LEAVE")
+        )
+    )
+    back.round()
+    assert state(client) == OLD
+
+
+def test_a_pause_outlasts_a_worker_that_declares_none(cluster, client):
+    app = old()
+    app.queue("default", paused=False)
+    for word, is_paused in (("resume", False), ("pause", True), ("resume", False)):
+        Worker(app)
+        command(cluster, word, "default")
+        Worker(app)
+        assert (client.get_queue("default").paused, bool(client.get_queue("default").overrides)) == (is_paused,) * 2
+
+
 def test_a_moved_subscriber_stays_until_the_workers_of_its_new_queue_have_subscribed(cluster, client):
     def release(queue):
         app = ftqueue.App(name="shop")

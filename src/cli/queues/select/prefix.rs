@@ -202,7 +202,10 @@ impl Action {
                 }
             }
             // Somebody can have deleted the queue since it was listed.
-            let update = QueueUpdate::default().paused(self == Self::Pause).must_exist(true);
+            let update = QueueUpdate::default()
+                .paused(self == Self::Pause)
+                .must_exist(true)
+                .overriding_declared();
             let set = client.update_queue(&queue, update).await?.answer;
             if set.paused != (self == Self::Pause) && warn_if_hidden(&set, &[PAUSED]) {
                 return Ok(None);

@@ -49,7 +49,7 @@ async function repeat(task, agreed, step) {
  */
 export function pause(queue, paused) {
   atOnce(async () => {
-    const now = (await call("SetQueue", { queue, paused })).queue;
+    const now = (await call("SetQueue", { queue, paused, overrideDeclared: true })).queue;
     // An override would hide the change.
     if (!!now.paused !== paused) await call("SetQueue", { queue, clearOverrides: ["paused"] });
     return [paused ? "Paused " : "Resumed ", line(queue), "."];

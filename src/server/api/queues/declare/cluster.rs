@@ -173,7 +173,8 @@ impl<'a> Cluster<'a> {
         Ok(executed)
     }
 
-    fn left(&self) -> Duration {
+    /// The time that the call still has.
+    pub(super) fn left(&self) -> Duration {
         self.call.timeout.saturating_sub(self.begun.elapsed())
     }
 }

@@ -114,6 +114,27 @@ impl<'a> Releases<'a> {
         lost
     }
 
+    /// By queue, the patterns of this release that its owner would let [stay](Self::staying) as old names.
+    pub(super) fn renamed_by_newer(&self) -> Vec<(&'a str, BTreeSet<&'a str>)> {
+        let (mut gained, mut found) = (BTreeSet::new(), Vec::new());
+        for (queue, owner) in self.owners.iter().filter(|(it, _)| !self.owns(it)) {
+            let Some(note) = self.others_in(queue).find(|it| it.release == *owner) else {
+                continue;
+            };
+            let mut own = BTreeSet::from_iter(self.app.wanted(queue).patterns());
+            let theirs = BTreeSet::from_iter(note.patterns.iter().map(String::as_str));
+            let added = &theirs - &own;
+            own.retain(|it| {
+                !added.is_empty() && self.app.claims.contains(*queue) && !covers(&theirs, it)
+            });
+            gained.extend(added);
+            found.push((*queue, own));
+        }
+        found.iter_mut().for_each(|(_, own)| own.retain(|it| !covers(&gained, it)));
+        found.retain(|(_, own)| !own.is_empty());
+        found
+    }
+
     /// The notes that no rule needs any more: of silent workers, and of the oldest releases.
     pub(super) fn outdated(&self) -> Vec<u64> {
         let living = BTreeSet::from_iter(self.workers.iter().map(|it| it.id));

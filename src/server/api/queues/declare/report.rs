@@ -26,6 +26,8 @@ pub(super) struct Token {
     pub(super) noted: Option<u64>,
     /// For each of the app's queues in which nothing is left to store: its id, or 0 if it is missing.
     pub(super) stored: Vec<Option<QueueId>>,
+    /// Whether the worker has had the warnings of its start.
+    pub(super) is_advised: bool,
     /// The troubles that last.
     troubles: BTreeSet<u32>,
 }

@@ -165,7 +165,8 @@ pub(super) fn is_in_force(work: &JobOp, queue: Option<&Configured>) -> bool {
     }
 }
 
-fn is_there(work: &JobOp, queue: Option<&Configured>) -> bool {
+/// Whether the queue has a subscription or a schedule, in any form.
+pub(super) fn is_there(work: &JobOp, queue: Option<&Configured>) -> bool {
     queue.is_some_and(|it| match work {
         JobOp::Subscribe { pattern, .. } => it.subscriptions.contains_key(pattern),
         JobOp::SetSchedule { schedule, .. } => it.schedules.contains_key(&schedule.name),

@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde_json::json;
-use tonic::Status;
+use tokio::time::timeout;
+use tonic::{Code, Status};
 
 use super::app::App;
-use super::cluster::{Actual, Cluster};
-use super::notes::{self, Notes, key_of, new_note};
+use super::cluster::{Actual, Cluster, refusal};
+use super::notes::{self, Note, Notes, key_of, new_note};
 use super::releases::Releases;
 use super::renames::Survey;
 use super::report::{ROUND, Report, about, quoted};
@@ -65,6 +66,7 @@ pub(super) async fn renew(
             .notes
             .write(cluster, changed.iter().map(|it| note_of_queue(app, it)).collect())
             .await?;
+        subscribe_to_old_names(cluster, app, releases).await?;
         if clean(cluster, app, releases, &due, report).await? {
             (refused, _) =
                 store::store(cluster, app, &Vec::from_iter(refused.into_keys()), report).await?;
@@ -91,27 +93,35 @@ pub(super) async fn renew(
     }
     tasks::keep(cluster, app, report).await?;
     tell_of_notes(app, trouble.as_deref(), report);
-    if report.is_start {
-        tell_at_start(cluster, app, releases.as_ref().filter(|_| trouble.is_none()), report)
-            .await?;
+    if !report.before.is_advised {
+        // No job must wait for warnings. On a slow cluster, the next call gives them.
+        let advice =
+            tell_at_start(cluster, app, releases.as_ref().filter(|_| trouble.is_none()), report);
+        let Ok(told) = timeout(cluster.left() / 2, advice).await else {
+            report.renew_after = Some(SOON);
+            return Ok(());
+        };
+        told?;
     }
+    report.next.is_advised = true;
     Ok(())
 }
 
 /// Lets an older release take over without waiting for this worker's silence.
 pub(super) async fn leave(cluster: &Cluster<'_>, app: &App) -> Result<(), Status> {
-    // Only the worker knows the key of its note.
-    let notes = Notes::read(cluster, notes::queue_of(app)).await?;
-    let own = notes.workers.iter().filter(|it| it.key == key_of_worker(app));
+    let (notes, end) =
+        (Notes::read(cluster, notes::queue_of(app)).await?, format!("/{}", app.worker));
+    let can_manage = |it: &&Note| it.queues.iter().any(|it| cluster.may(Right::Manage, it));
+    let allowed =
+        BTreeSet::from_iter(notes.releases.iter().filter(can_manage).map(|it| &it.release));
+    let is_granted = cluster.may(Right::Manage, &notes.queue);
+    let own = notes.workers.iter().filter(|it| it.key.ends_with(&end));
+    let own = own.filter(|it| is_granted || allowed.contains(&it.release));
     notes.remove(cluster, own.map(|it| it.id).collect()).await
 }
 
-fn key_of_worker(app: &App) -> String {
-    key_of("worker", &format!("{}/{}", app.release, app.worker))
-}
-
 fn signs_of_life(app: &App, notes: &Notes) -> Vec<NewItem> {
-    let (key, mut all) = (key_of_worker(app), Vec::new());
+    let (key, mut all) = (key_of("worker", &format!("{}/{}", app.release, app.worker)), Vec::new());
     if notes.releases.iter().all(|it| it.release != app.release) {
         let fields = json!({ "release": app.release, "queues": app.claims, "code": app.code });
         all.push(new_note(key_of("release", &app.release), &fields, false));
@@ -166,6 +176,29 @@ fn note_of_queue(app: &App, queue: &str) -> NewItem {
         "patterns": Vec::from_iter(wanted.patterns()),
     });
     new_note(key_of("stored", &format!("{}/{queue}", app.release)), &fields, true)
+}
+
+/// In a rollback, this worker's release publishes to a renamed topic before it owns the queue again.
+async fn subscribe_to_old_names(
+    cluster: &Cluster<'_>,
+    app: &App,
+    releases: &Releases<'_>,
+) -> Result<(), Status> {
+    for (queue, patterns) in releases.renamed_by_newer() {
+        let actual = cluster.look(vec![queue.to_owned()], true).await?;
+        let is_old = |work: &JobOp| matches!(work, JobOp::Subscribe { pattern, .. } if patterns.contains(pattern.as_str()));
+        let missing = app.wanted(queue).operations(queue).filter(is_old);
+        let missing = Vec::from_iter(missing.filter(|it| !store::is_there(it, actual.get(queue))));
+        // The note makes the owner remove them once this release has stopped.
+        if !missing.is_empty()
+            && releases.notes.write(cluster, vec![note_of_queue(app, queue)]).await?.is_none()
+        {
+            for result in cluster.execute_all(missing).await {
+                refusal(result, &[Code::ResourceExhausted])?;
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Undoes what other releases have left, after this one's own is stored. Says whether that can have made room.
