@@ -322,18 +322,20 @@ def test_a_deploy_step_leaves_the_jobs_of_a_deleted_schedule_to_the_workers(clie
     assert [item.state for item in client.list_items("default")] == ["dead"]
 
 
-def test_a_firing_is_made_up_although_its_old_job_holds_the_key(ftqueue_fake):
+def test_a_firing_is_made_up_although_its_old_job_holds_the_key(client):
     def deploy(name):
         app = ftqueue.App(name="shop")
-        app.task(lambda job: None, name=name, cron="@every 1h", key="nightly", key_scope="shop")
+        app.task(lambda job: None, name=name, cron="0 3 29 2 *", key="nightly", key_scope="shop")
         Worker(app).leave()
-        return app.client
 
     deploy("sweep")
-    ftqueue_fake.advance(3_600)
-    jobs = deploy("cleanup").list_items("default")
-    assert [(it.task, it.state) for it in jobs] == [("sweep", "dead"), ("cleanup", "ready")]
-    assert jobs[0].due_time == jobs[1].due_time
+    item = client.list_schedules("default")[0].item
+    client.set_schedule("default", "sweep", "@every 1s", item)
+    until(lambda: client.list_items("default"))
+    fired = client.set_schedule("default", "sweep", "0 3 29 2 *", item).last_time
+    deploy("cleanup")
+    jobs = [(it.task, it.state, it.due_time) for it in client.list_items("default")]
+    assert jobs == [("sweep", "dead", fired), ("cleanup", "ready", fired)]
 
 
 @pytest.mark.parametrize(
