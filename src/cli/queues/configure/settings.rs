@@ -42,7 +42,7 @@ pub(crate) struct SetArguments {
     queue: QueueArguments,
 
     #[command(flatten)]
-    settings: SettingArguments,
+    settings: Box<SettingArguments>,
 
     /// Return to the default of 20 attempts, which --task-attempts can exceed
     #[arg(long, conflicts_with_all = ["max_attempts", "is_override"])]
