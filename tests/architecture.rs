@@ -18,7 +18,10 @@ const LAYERS: &[(&str, &[&str])] = &[
             "common",
         ],
     ),
-    ("server::", &["metrics", "api", "monitor console", "runtime", "callers journal"]),
+    (
+        "server::",
+        &["metrics", "api", "monitor console", "runtime", "callers journal queue_settings"],
+    ),
     ("net::", &["calls", "proto tls", "codec tasks watched"]),
     (
         "core::",
