@@ -55,7 +55,7 @@ impl Survey {
         app: &App,
         notes: &Notes,
     ) -> Result<Self, Failure> {
-        let mut by_queue = BTreeMap::from_iter(app.serves.iter().map(|it| (&*it, Vec::new())));
+        let mut by_queue = BTreeMap::from_iter(app.serves.iter().map(|it| (it, Vec::new())));
         app.tasks.values().for_each(|it| by_queue.entry(&it.queue).or_default().push(it));
         by_queue.retain(|queue, _| cluster.may(Right::Any, queue));
         let mut actual =
