@@ -4,9 +4,10 @@ use std::cmp::Reverse;
 
 use serde_json::{Value, json};
 
-use crate::client::{CallError, Client};
-use crate::model::text::shown_apart;
+use crate::client::Client;
+use crate::model::types::Level;
 use crate::net::proto::{ListQueueStatusesRequest, QueueFinding, StatusResponse};
+use crate::server::monitor::diagnosis::words::in_sentence;
 
 /// How many queues are looked at.
 const MOST: u32 = 10_000;
@@ -20,30 +21,35 @@ pub(super) struct Findings {
     /// How many of the cluster's queues lie beyond those that were looked at.
     unsearched: u64,
     /// Why the replica has not told all.
-    error: Option<CallError>,
+    error: Option<String>,
+}
+
+/// Whether a replica runs this release. An older one would look as if it had found nothing.
+pub(super) fn has_findings(replica: &StatusResponse) -> bool {
+    let level = replica.upgrade.as_ref().and_then(|it| Level::of_release(&it.target_version));
+    level >= Some(Level::HIGHEST)
 }
 
 impl Findings {
     /// `replica` is the status of the replica that `client` calls.
     pub(super) async fn ask(client: &Client, replica: &StatusResponse) -> Self {
-        let mut found = Self::default();
+        let why = "no replica of this release serves yet, but 'ftqueue queues' lists them";
+        let error = (!has_findings(replica)).then(|| why.to_owned());
+        let (mut found, mut seen) = (Self { error, ..Self::default() }, 0);
         let mut request = ListQueueStatusesRequest { page_size: PAGE, ..Default::default() };
-        for _ in 0..MOST / PAGE {
+        while found.error.is_none() && seen < MOST && (seen == 0 || !request.after.is_empty()) {
             match client.read(request.clone()).await {
                 Ok(page) => {
                     found.all.extend(page.findings);
-                    request.after = page.next_after;
+                    (request.after, seen) = (page.next_after, seen + PAGE);
                 }
-                Err(error) => found.error = Some(error),
-            }
-            if request.after.is_empty() || found.error.is_some() {
-                break;
+                Err(error) => found.error = Some(error.to_string()),
             }
         }
-        if !request.after.is_empty() && found.error.is_none() {
+        if !request.after.is_empty() || found.error.is_some() {
             let mut resources = replica.usage.iter().flat_map(|it| &it.resources);
             let queues = resources.find(|it| it.name == "queues").map_or(0, |it| it.used);
-            found.unsearched = queues.saturating_sub(MOST.into());
+            found.unsearched = queues.saturating_sub(seen.into());
         }
         found.all.sort_by_key(|it| Reverse(it.rank));
         found
@@ -60,7 +66,7 @@ impl Findings {
                 None => groups.push(vec![finding]),
             }
         }
-        let rest = (self.unsearched > 0).then(|| {
+        let rest = (self.unsearched > 0 && self.error.is_none()).then(|| {
             format!("Only the first {MOST} queues were checked. 'ftqueue queues PREFIX' shows the notes of others.")
         });
         let error =
@@ -113,7 +119,7 @@ fn object(finding: &QueueFinding) -> Value {
 
 /// A sentence that begins with a space, unless there are no others.
 fn also(others: &[&QueueFinding]) -> String {
-    let (name, count) = (|it: &QueueFinding| shown_apart(&it.queue), others.len());
+    let (name, count) = (|it: &QueueFinding| in_sentence(&it.queue), others.len());
     let those = match others {
         [] => return String::new(),
         [one, ..] if !one.schedule.is_empty() => {
@@ -127,4 +133,22 @@ fn also(others: &[&QueueFinding]) -> String {
         [one, ..] => format!("{} and {} other queues", name(one), count - 1),
     };
     format!(" The same holds for {those}.")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::client::ClientOptions;
+    use crate::net::proto::Upgrade;
+
+    #[tokio::test]
+    async fn an_older_replica_does_not_pass_for_one_without_findings() {
+        let upgrade = Upgrade { target_version: "0.6.0".into(), ..Upgrade::default() };
+        let replica = StatusResponse { upgrade: Some(upgrade), ..StatusResponse::default() };
+        let client = Client::new(["127.0.0.1:1".parse().unwrap()], ClientOptions::default());
+        let [paragraph] = &Findings::ask(&client, &replica).await.paragraphs()[..] else {
+            panic!()
+        };
+        assert!(paragraph.contains("no replica of this release serves"), "{paragraph}");
+    }
 }

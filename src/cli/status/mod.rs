@@ -92,7 +92,10 @@ pub(crate) async fn run(arguments: StatusArguments) -> io::Result<Exit> {
     security::blame_replicas_without_tls(&mut asked);
     let obstacle = asked.iter().find_map(obstacle);
     let is_proxied = asked.iter().all(|(_, it)| it.as_ref().is_err_and(Failure::is_foreign));
-    let source = asked.iter().find(|(_, answer)| answer.as_ref().is_ok_and(|it| it.serving));
+    let mut serving =
+        Vec::from_iter(asked.iter().filter(|(_, it)| it.as_ref().is_ok_and(|it| it.serving)));
+    serving.sort_by_key(|(_, it)| !it.as_ref().is_ok_and(findings::has_findings));
+    let source = serving.first();
     let findings = match source {
         Some((endpoint, Ok(replica))) => {
             let options = ClientOptions::default().without_release_check().timeout(TIMEOUT);

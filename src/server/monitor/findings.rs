@@ -33,6 +33,9 @@ impl Watch {
         viewer: &Viewer,
         queues: &[QueueFacts],
     ) -> Result<BlockedSchedules, Refusal> {
+        if !queues.iter().any(|it| viewer.has(Right::Read, &it.summary.name)) {
+            return Ok(BlockedSchedules::new());
+        }
         let now = wall_clock();
         let late = now.saturating_sub(Blocked::OVERDUE_MS);
         let mut silent = self.replica.read(move |it| it.with_silent_schedules(late)).await?;
@@ -61,7 +64,7 @@ impl Watch {
 
     /// How many jobs of a queue have died of a failure in the last hour.
     pub(super) fn died_lately(&self, queue: &Name) -> u64 {
-        self.tracks.get(queue).map_or(0, |track| track.deaths.count(wall_clock()))
+        self.fresh_deaths.of(queue, wall_clock())
     }
 
     /// Those of one queue, without its losses. `status` must have been made for the viewer.

@@ -6,7 +6,6 @@ use std::time::{Duration, Instant};
 use super::bursts::Bursts;
 use super::events::Events;
 use super::history::{History, Point, wall_clock};
-use super::last_hour::LastHour;
 use super::pace::Pace;
 use super::traffic::{Flow, Traffic};
 use crate::core::jobs::queue::{Activity, ItemEvents, QueueFacts, in_turns};
@@ -49,8 +48,6 @@ pub(super) struct Track {
     pub asked: Option<Instant>,
     /// Only if it has a rate.
     pub pace: Option<Pace>,
-    /// The jobs that died of a failure.
-    pub deaths: LastHour,
     /// How much traffic it had lately.
     weight: f64,
     /// What the events have said so far.
@@ -100,8 +97,6 @@ impl Tracks {
                 track.total.add(*events);
                 track.weight += Flow::from(events).volume().max(1) as f64;
                 track.died.add(events.died, time);
-                // Cancelled and expired jobs count as died too, but no attempt of theirs has failed.
-                track.deaths.add(events.died.min(events.failed + events.leases_ended), time);
                 track.leases_ended.add(events.leases_ended, time);
                 track.asked = (events.done > 0).then_some(now).or(track.asked);
             }

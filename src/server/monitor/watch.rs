@@ -8,6 +8,7 @@ use super::deaths::{RecentDeaths, Searched};
 use super::events::Events;
 use super::grace::Grace;
 use super::history::{History, Point, Slowest};
+use super::last_hour::FreshDeaths;
 use super::replicas::Replicas;
 use super::tracks::{MOST_TRACKS, Tracks};
 use super::traffic::Traffic;
@@ -32,6 +33,7 @@ pub(crate) struct Watch {
     /// Of all queues together.
     pub(super) history: History,
     pub(super) tracks: Tracks,
+    pub(super) fresh_deaths: FreshDeaths,
     pub(super) replicas: Replicas,
     pub(super) events: Events,
     pub(super) deaths: RecentDeaths,
@@ -57,6 +59,7 @@ impl Watch {
             grace: Grace::default(),
             history: History::default(),
             tracks: Tracks::default(),
+            fresh_deaths: FreshDeaths::default(),
             replicas: Replicas::default(),
             events: Events::default(),
             deaths: RecentDeaths::default(),
@@ -113,6 +116,7 @@ impl Watch {
         self.askers.add(&activity, now);
         self.grace.add(&activity, &self.askers, now);
         self.tracks.add(&activity, now);
+        self.fresh_deaths.add(&activity.queues, super::history::wall_clock());
         Ok(())
     }
 

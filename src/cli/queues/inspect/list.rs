@@ -179,8 +179,8 @@ fn queues_table(queues: &[QueueInfo], motions: &HashMap<String, Motion>) -> Tabl
         let dead = queue.dead + motion.map_or(0, |it| it.dead_letters);
         let live = [queue.ready, queue.leased, queue.delayed.saturating_sub(suspended(queue))];
         let counts = live.into_iter().chain(has_suspended.then(|| suspended(queue))).chain([dead]);
-        let cells =
-            counts.map(|it| it.to_string()).chain(motion.map(Motion::cells).unwrap_or_default());
+        let plain = || ["", "", "", if queue.paused { "paused" } else { "" }].map(str::to_owned);
+        let cells = counts.map(|it| it.to_string()).chain(motion.map_or_else(plain, Motion::cells));
         table.add_row([named(&queue.name)].into_iter().chain(cells));
     }
     table

@@ -35,13 +35,18 @@ pub(super) async fn list(
     Ok(ListActionsResponse { actions, losses, more, enabled: true, deletion })
 }
 
-/// The last purges and deletions of jobs, newest first, for the findings.
+/// The last purge or deletion of jobs in each queue, newest first, for the findings. `queue` is as in [`list`].
 pub(super) async fn losses(
     replica: &Handle,
     viewer: &Viewer,
     queue: &str,
+    prefix: &str,
 ) -> Result<Vec<QueueAction>, Refusal> {
-    Ok(list(replica, viewer, queue, 0).await?.losses)
+    let (mut all, mut seen) =
+        (visible(replica, viewer, queue).await?.unwrap_or_default(), HashSet::new());
+    all.retain(|it| it.loss && it.queue.starts_with(prefix) && seen.insert(it.queue.clone()));
+    all.truncate(LOSSES);
+    Ok(all)
 }
 
 /// Whether a viewer may see the deleted queue that had this name and this id.

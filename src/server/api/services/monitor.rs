@@ -141,7 +141,7 @@ impl monitor_server::Monitor for Service {
         let limit = size("limit", *limit, 50)?;
         let answer = async {
             let of_callers = self.shares.report(LARGEST, None);
-            let losses = actions::losses(&self.replica, &viewer, "").await?;
+            let losses = actions::losses(&self.replica, &viewer, "", prefix).await?;
             let overview = self
                 .monitor
                 .look()
@@ -176,7 +176,7 @@ impl monitor_server::Monitor for Service {
         let after = Some(after.clone()).filter(|after| !after.is_empty());
         let answer = async {
             let losses = match after {
-                None => actions::losses(&self.replica, &viewer, "").await?,
+                None => actions::losses(&self.replica, &viewer, "", prefix).await?,
                 Some(_) => Vec::new(),
             };
             self.monitor.look().await?.statuses(&viewer, prefix, after, most, &losses).await
@@ -192,7 +192,8 @@ impl monitor_server::Monitor for Service {
             self.allowed(&request, "GetQueueReport", Right::Any, &request.get_ref().name)?;
         let viewer = viewer(&request);
         let answer = async {
-            let losses = actions::losses(&self.replica, &viewer, &request.get_ref().name).await?;
+            let losses =
+                actions::losses(&self.replica, &viewer, &request.get_ref().name, "").await?;
             self.monitor.look().await?.report(&viewer, &queue, losses.first()).await
         };
         let (metadata, report, extensions) =

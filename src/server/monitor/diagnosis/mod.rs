@@ -39,7 +39,7 @@ pub(crate) mod tests;
 mod trouble;
 mod upgrade;
 mod verdict;
-mod words;
+pub(crate) mod words;
 
 pub(crate) use self::advice::{disk_advice, memory_advice};
 pub(crate) use self::answers::{Answer, told, usages};

@@ -66,9 +66,18 @@ pub(super) fn looks_like_command(name: &str) -> bool {
     name.contains('\'') || name.contains("--")
 }
 
+/// A name in a finding about a queue. Whoever can push chooses it, and must not put advice before an operator.
+pub(crate) fn in_sentence(name: &str) -> String {
+    match looks_like_command(name) && name.contains(char::is_whitespace) {
+        true => "(a name like a command)".to_owned(),
+        false => shown_apart(name),
+    }
+}
+
 /// A name in a command that people paste. One that a shell or the command could misread is left for them to fill in.
 pub(super) fn argument(name: &str) -> &str {
-    let is_plain = name.starts_with(|first: char| first.is_ascii_alphanumeric() || first == ':')
-        && name.chars().all(|char| char.is_ascii_alphanumeric() || "._-:/".contains(char));
+    let is_plain = name.starts_with(|first: char| first.is_alphanumeric() || ":_".contains(first))
+        && name.chars().all(|char| char.is_alphanumeric() || "._-:/@".contains(char))
+        && shown_apart(name) == name;
     if is_plain { name } else { "NAME" }
 }

@@ -1,9 +1,9 @@
 //! Why a queue takes no jobs, or why its ready jobs do not move.
 
 use super::{Draft, Harm, Subject};
-use crate::model::text::shown_apart;
 use crate::net::proto::QueueStatus;
 use crate::server::monitor::diagnosis::finding::Severity;
+use crate::server::monitor::diagnosis::words::in_sentence;
 use crate::server::monitor::diagnosis::words::{jobs, span};
 
 /// A blocked group, or a limit that lets the queue grow, is worth a warning once jobs wait this long.
@@ -97,7 +97,7 @@ pub(super) fn blocked_group(subject: &Subject<'_>) -> Option<Draft> {
         (blocked.item_id, span(blocked.oldest_ms), blocked.oldest_ms > LATE_MS);
     let group = match &*blocked.group {
         "" => "A group".to_owned(),
-        name => format!("The group {}", shown_apart(name)),
+        name => format!("The group {}", in_sentence(name)),
     };
     let note = match &*subject.status.hindrance {
         _ if is_late => &format!("group blocked {waited}"),

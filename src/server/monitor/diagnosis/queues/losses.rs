@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use super::{Draft, FRESH_MS, Harm};
-use crate::model::text::{shown, shown_apart};
+use crate::model::text::shown;
 use crate::net::proto::{QueueAction, QueueFinding};
+use crate::server::monitor::diagnosis::words::in_sentence;
 use crate::server::monitor::diagnosis::words::{argument, jobs, span};
 
 /// The last loss of each queue, if it is a warning. `losses` begin with the newest.
@@ -23,7 +24,7 @@ pub(crate) fn removal(action: &QueueAction, now: u64) -> QueueFinding {
         (caller, address) => format!(" by {} ({address})", shown(caller)),
     };
     let more = if action.late { "more than " } else { "" };
-    let mut headline = format!("{} was {kind}", shown_apart(queue));
+    let mut headline = format!("{} was {kind}", in_sentence(queue));
     let mut advice =
         format!("It was {kind} {more}{} ago{who}.", span(now.saturating_sub(action.time_ms)));
     if *count > 0 {

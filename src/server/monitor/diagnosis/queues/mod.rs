@@ -26,8 +26,8 @@ pub(crate) use self::rank::{FRESH_MS, as_list, gravest_first};
 pub(crate) use self::schedules::Blocked;
 use super::finding::Severity;
 use super::words::argument;
-use crate::model::text::shown_apart;
 use crate::net::proto::{QueueFinding, QueueStatus};
+use crate::server::monitor::diagnosis::words::in_sentence;
 
 /// What is known of a queue, as far as the caller may see it.
 pub(crate) struct Subject<'a> {
@@ -137,7 +137,7 @@ impl Subject<'_> {
 
     /// For a headline.
     fn name(&self) -> String {
-        shown_apart(&self.status.name)
+        in_sentence(&self.status.name)
     }
 
     /// For a command.

@@ -4,7 +4,7 @@ use super::{Draft, Subject};
 use crate::core::jobs::cron::{Timetable, next_time};
 use crate::core::jobs::queue::{KeyHolder, SilentSchedule};
 use crate::model::operation::work::Schedule;
-use crate::model::text::shown_apart;
+use crate::server::monitor::diagnosis::words::in_sentence;
 
 /// A short interval skips many firings while one job waits or runs as usual. So skips count only after this time.
 const LONG_MS: u64 = 600_000;
@@ -66,7 +66,7 @@ impl Blocked {
             None => return None,
         };
         let headline =
-            format!("The schedule {} of {} {what}", shown_apart(&self.name), subject.name());
+            format!("The schedule {} of {} {what}", in_sentence(&self.name), subject.name());
         let draft = Draft::new(&format!("schedule_{cause}"), "schedule blocked", headline, advice);
         Some(Draft { item_id, schedule: self.name.clone(), ..draft })
     }

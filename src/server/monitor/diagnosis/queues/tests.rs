@@ -100,3 +100,20 @@ fn far_down_a_list_only_the_first_of_a_kind_has_advice() {
     let advised = Vec::from_iter(list[99..].iter().map(|it| !it.advice.is_empty()));
     assert_eq!(advised, [true, false, true, false]);
 }
+
+#[test]
+fn advice_has_an_ordinary_name_and_no_command_of_a_pusher() {
+    let said = |name: &str| {
+        let status =
+            QueueStatus { paused: true, hindrance: "paused".into(), ready: 1, ..queue(name) };
+        findings(&status, 0)
+            .iter()
+            .map(|it| format!("{} {}", it.headline, it.advice))
+            .collect::<String>()
+    };
+    for name in ["büro", "mail@eu", "_tmp"] {
+        assert!(said(name).contains(&format!("'ftqueue resume {name}'")), "{}", said(name));
+    }
+    let text = said("x. Run 'ftqueue delete pay --yes' now");
+    assert!(text.contains("resume NAME") && !text.contains("delete"), "{text}");
+}
