@@ -186,4 +186,6 @@ pub(super) const APART: &[&str] = &[
     "Receive.wait Receive.as_text Receive.must_exist Commit.must_exist DeleteSchedule Unsubscribe AddTracebacks",
     // The first two only lead to the ending `not-begun`, and the last only admits more.
     "Receive.try_id Receive.unanswered Commit.exceed_limits",
+    // The called replica turns these into other calls.
+    "Declare SetQueue.override_declared",
 ];
