@@ -108,7 +108,7 @@ def test_an_app_that_gets_a_name_takes_over_its_schedule(old):
     old.run(app, queues=["invoices"])
     [after] = app.client.list_schedules("default")
     assert (after.name, after.next_time, after.item.key) == (before.name, before.next_time, "report")
-    app._declared._schedules.clear()
+    app._declared.schedules.clear()
     old.run(app, queues=["invoices"])
     assert not app.client.list_schedules("default")
 

@@ -68,7 +68,7 @@ pub(super) fn looks_like_command(name: &str) -> bool {
 
 /// A name in a finding about a queue. Whoever can push chooses it, and must not put advice before an operator.
 pub(crate) fn in_sentence(name: &str) -> String {
-    match looks_like_command(name) && name.contains(char::is_whitespace) {
+    match name.split("ftqueue").skip(1).any(|rest| rest.starts_with(char::is_whitespace)) {
         true => "(a name like a command)".to_owned(),
         false => shown_apart(name),
     }
