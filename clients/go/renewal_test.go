@@ -25,9 +25,10 @@ func TestARollingDeployAnOldWorkerThatRestartsAndARollback(t *testing.T) {
 		time.Sleep(21 * time.Second)
 		s.equal([]int{strings.Count(two.log.String(), "deleted schedule 'one'"), strings.Count(two.log.String(), "unsubscribed")}, []int{1, 1})
 		stopOld = s.release("one", limited).start()
-		s.declares("[two .two] 0 7200")
+		// It can publish to the old name of the topic again.
+		s.declares("[two .one .two] 0 7200")
 		time.Sleep(21 * time.Second)
-		s.declares("[two .two] 0 7200")
+		s.declares("[two .one .two] 0 7200")
 		stopNew()
 		time.Sleep(11 * time.Second)
 		s.declares("[one .one] 4 0")
