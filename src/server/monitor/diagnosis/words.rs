@@ -66,7 +66,7 @@ pub(super) fn looks_like_command(name: &str) -> bool {
     name.contains('\'') || name.contains("--")
 }
 
-/// A name in a finding about a queue. Whoever can push chooses it, and must not put advice before an operator.
+/// A name in a finding about a queue. Any caller with `push` can choose it, so it must not pass for advice.
 pub(crate) fn in_sentence(name: &str) -> String {
     match name.split("ftqueue").skip(1).any(|rest| rest.starts_with(char::is_whitespace)) {
         true => "(a name like a command)".to_owned(),

@@ -130,7 +130,7 @@ impl<'a> Cluster<'a> {
         Ok(found)
     }
 
-    /// The first thousand queues whose names begin like this, whoever may see them.
+    /// The first thousand queues whose names have this start. It ignores the caller's permissions.
     pub(super) async fn queues(&self, start: &str) -> Result<Vec<QueueSummary>, Failure> {
         let (all, start) = (std::iter::once(Pattern::Prefix("")), start.to_owned());
         let page = self.read(move |it| it.list_among(all, &start, None, 1_000)).await?;
