@@ -144,6 +144,7 @@ impl Removal {
                     states: vec![*state],
                     // 0 would mean any lease.
                     before_lease: page.next_lease.max(1),
+                    ..Default::default()
                 };
                 if !ids.is_empty() {
                     self.removed += u64::from(client.read(request).await?.changed);
