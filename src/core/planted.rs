@@ -262,6 +262,24 @@ pub enum PlantedBug {
     LateSignalWins,
     /// A dead job gets its failure handler again with each tick.
     HandlerStaysOwed,
+    /// A removal does not wait until its job is settled. This one and the next eight are for the oracle of the life cycle.
+    RemoveUnsettled,
+    /// A death cancels no child.
+    ChildrenGoOn,
+    /// A handler does not wait for its job's children.
+    HandlerBeforeChildren,
+    /// A job is delivered although another one has its key's turn.
+    NoTurn,
+    /// A job that runs skips a send with its key.
+    RunningSkipsSend,
+    /// A firing is skipped while any job has its key's turn.
+    FlowSkipsFiring,
+    /// A retry resumes, whatever a handler has undone.
+    RetryGuesses,
+    /// No job is outdated.
+    RetryOutdated,
+    /// A signal finds no dead letter.
+    LetterNotFound,
     /// A receive that waits does not keep its queue from being deleted as idle.
     WaitKeepsNoQueue,
     /// A queue is deleted as idle while an item is leased.

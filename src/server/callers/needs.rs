@@ -145,6 +145,7 @@ pub(crate) fn needs(command: &Command) -> Needs<'_> {
                         annotations: _,
                         on_failure,
                         task_attempts: _,
+                        undoes: _,
                         as_override: _,
                         clear: _,
                     },
@@ -157,7 +158,7 @@ pub(crate) fn needs(command: &Command) -> Needs<'_> {
                 }
                 ("SetQueue", Manage, name(queue))
             }
-            JobOp::Move { queue, to, ids: _, time: _, is_trusted: _ } => {
+            JobOp::Move { queue, to, ids: _, time: _, is_trusted: _, way: _ } => {
                 also = [
                     Some((Right::Work, name(queue))),
                     to.as_ref().map(|to| (Push, name(to))),

@@ -105,6 +105,11 @@ impl<P: Pack, R: Pack, V: Pack> Table<(P, R), V> {
         self.pages.first().map(unpacked)
     }
 
+    /// The first part of the last key, which must be a number.
+    pub(crate) fn last_prefix(&self) -> Option<P> {
+        self.pages.last_below(&packed(&u64::MAX)).map(unpacked)
+    }
+
     /// The entries whose keys begin with `prefix`, by the rest of their keys.
     pub(crate) fn under(&self, prefix: &P) -> impl Iterator<Item = (R, V)> + use<'_, P, R, V> {
         let prefix = packed(prefix);

@@ -352,12 +352,14 @@ impl Size {
 
     pub(super) fn of_texts(texts: &Texts) -> Self {
         let each = texts.annotations.iter().map(|(key, value)| allocated(key.len() + value.len()));
-        let tasks = texts.on_failure.iter().chain(texts.task_attempts.keys());
+        let tasks =
+            texts.on_failure.iter().chain(texts.task_attempts.keys()).chain(texts.undoes.keys());
         let each = each.chain(tasks.map(|task| allocated(task.len())));
         let name = |name: Option<&str>| name.map(|name| allocated(name.len()));
         let others = [
             name(texts.dead_queue.as_deref()),
             (!texts.task_attempts.is_empty()).then_some(ATTEMPTS),
+            (!texts.undoes.is_empty()).then_some(ATTEMPTS),
             texts
                 .overrides
                 .as_ref()

@@ -36,7 +36,7 @@ pub enum JobReply {
     Items(Vec<Item>, Option<u64>),
     /// Remove, retry, change, move, free keys and unsubscribe: how many. Subscribe: 1 if it is new. Add tracebacks: 0.
     Changed(u32),
-    /// Retry, change and move, if dead jobs stayed because their keys were used since: how many changed, and how many stayed so.
+    /// Retry, change and move, if dead jobs could not return: how many changed, and how many stayed so.
     ChangedExcept(u32, u32),
     /// Get key.
     Key(KeyStatus),
@@ -160,6 +160,12 @@ pub struct Item {
     pub past: Option<Box<Past>>,
     /// None unless it is a child, or has saved.
     pub flow: Option<Box<Flow>>,
+    /// The id of the job that has its key's turn while it waits for that, or else of its live failure handler; 0 for none.
+    pub waits_for: u64,
+    /// Whether it is dead or a dead letter, and a later job with its key has ended since.
+    pub is_outdated: bool,
+    /// The checkpoint of the job whose failure it handles. Only a receive tells it.
+    pub dead_checkpoint: Option<Content>,
 }
 
 impl Item {
@@ -181,18 +187,22 @@ impl Item {
             worker: None,
             past: None,
             flow: None,
+            waits_for: 0,
+            is_outdated: false,
+            dead_checkpoint: None,
         }
     }
 
-    /// Its content, and then its checkpoint if it has one. Each can be a stub.
+    /// Its content, and then the checkpoints that it has. Each can be a stub.
     pub fn contents(&self) -> impl Iterator<Item = &Content> {
-        std::iter::once(&self.content).chain(self.flow.as_deref().and_then(Flow::checkpoint))
+        let checkpoint = self.flow.as_deref().and_then(Flow::checkpoint);
+        std::iter::once(&self.content).chain(checkpoint).chain(&self.dead_checkpoint)
     }
 
     /// The same, to replace the stubs.
     pub fn contents_mut(&mut self) -> impl Iterator<Item = &mut Content> {
         let checkpoint = self.flow.as_mut().and_then(|it| it.saved.as_mut()?.checkpoint.as_mut());
-        std::iter::once(&mut self.content).chain(checkpoint)
+        std::iter::once(&mut self.content).chain(checkpoint).chain(&mut self.dead_checkpoint)
     }
 
     /// The item as a list has it. Only a receive and a look at one item give a checkpoint and the values of signals.

@@ -335,11 +335,13 @@ impl Content {
         Self::own(&bytes)
     }
 
-    /// The same without `key_scope` and `max_age`. None if it has neither.
+    /// The same without `key_scope` and the options that came after it. None if it has none of those.
     pub(crate) fn without_scope_and_age(&self) -> Option<Self> {
         self.read_options(ItemOptions::skip_tagged).filter(|level| *level >= Level::V0_6)?;
         let (push_time, headers, body) = self.parts();
-        let options = ItemOptions { key_scope: None, max_age: None, ..self.options() };
+        let (keep_key, key_window, on_failure) = (None, None, None);
+        let options = ItemOptions { keep_key, key_window, on_failure, ..self.options() };
+        let options = ItemOptions { key_scope: None, max_age: None, ..options };
         Some(Self::with_options(push_time, &options, headers, body))
     }
 

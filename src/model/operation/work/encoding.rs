@@ -9,7 +9,7 @@ use super::limits::{
 use super::{
     Batch, By, Content, ForParents, ItemAction, JobOp, MAX_CONTENT, Publication, ReceiveExtras,
     Released, Report, Save, Schedule, Selection, SettingChanges, Signal, State, StateSet,
-    TextChanges, TopicPattern, Traceback, Which, Whose, is_topic, time,
+    TextChanges, TopicPattern, Traceback, Way, Which, Whose, is_topic, time,
 };
 use crate::model::codec::{Malformed, Reader, Writer, varint_len};
 use crate::model::operation::Resource;
@@ -59,6 +59,8 @@ const SET_QUOTA: u8 = 83;
 const ADD_TRACEBACKS: u8 = 85;
 const GET_SCOPED_KEY: u8 = 87;
 const FREE_SCOPED_KEY: u8 = 88;
+/// The tags between are those of terms.
+const MOVE_WITH_WAY: u8 = 91;
 
 /// Replaces a state's byte, to select items by key.
 const BY_KEY: u8 = 5;
@@ -70,14 +72,14 @@ const SNOOZED: u8 = 3;
 const NOT_BEGUN: u8 = 4;
 
 /// By their bytes.
-const ACTIONS: [ItemAction; 6] = {
-    use ItemAction::{Cancel, CancelQuietly, Remove, Restart, Retry, RetryNow};
-    [Retry, RetryNow, Cancel, Remove, CancelQuietly, Restart]
+const ACTIONS: [ItemAction; 7] = {
+    use ItemAction::{Cancel, CancelQuietly, Remove, Restart, Resume, Retry, RetryNow};
+    [Retry, RetryNow, Cancel, Remove, CancelQuietly, Restart, Resume]
 };
 
 /// Whether an operation with this tag is one of these.
 pub(crate) fn is_work(tag: u8) -> bool {
-    matches!(tag, PUSH..=FREE_KEY | PUBLISH..=MOVE | RECEIVE_WITH_LATER_EXTRAS..=FREE_OLDEST_KEYS | SAVE..=SET_QUOTA | ADD_TRACEBACKS | GET_SCOPED_KEY..=FREE_SCOPED_KEY)
+    matches!(tag, PUSH..=FREE_KEY | PUBLISH..=MOVE | RECEIVE_WITH_LATER_EXTRAS..=FREE_OLDEST_KEYS | SAVE..=SET_QUOTA | ADD_TRACEBACKS | GET_SCOPED_KEY..=FREE_SCOPED_KEY | MOVE_WITH_WAY)
 }
 
 impl JobOp {
@@ -110,6 +112,7 @@ impl JobOp {
             Self::GetKey { .. } => GET_KEY,
             Self::FreeKey { .. } => FREE_KEY,
             Self::FreeOldestKeys { .. } => FREE_OLDEST_KEYS,
+            Self::Move { way: Way::Resume | Way::Restart, .. } => MOVE_WITH_WAY,
             Self::Move { is_trusted: true, .. } => MOVE,
             Self::Move { .. } => UNTRUSTED_MOVE,
             Self::Signal { .. } => SIGNAL,
@@ -224,7 +227,10 @@ impl JobOp {
             Self::Delete { queue } | Self::GetQueue { queue } | Self::FreeOldestKeys { queue } => {
                 text(queue, writer)
             }
-            Self::Move { queue, to, ids, time, is_trusted: _ } => {
+            Self::Move { queue, to, ids, time, is_trusted, way } => {
+                if *way != Way::ByTask {
+                    write_flags([*is_trusted, *way == Way::Restart], writer);
+                }
                 text(queue, writer);
                 text(to.as_deref().unwrap_or_default(), writer);
                 number_list(ids, writer);
@@ -369,7 +375,11 @@ impl JobOp {
             }
             SET | SET_TAGGED | SET_WITH_TEXTS => set(tag, reader)?,
             GET_QUEUE => Self::GetQueue { queue: name(reader)? },
-            MOVE | UNTRUSTED_MOVE => move_items(reader, tag == MOVE)?,
+            MOVE | UNTRUSTED_MOVE => move_items(reader, tag == MOVE, Way::ByTask)?,
+            MOVE_WITH_WAY => {
+                let [is_trusted, restarts] = flags(reader)?;
+                move_items(reader, is_trusted, if restarts { Way::Restart } else { Way::Resume })?
+            }
             FREE_OLDEST_KEYS => Self::FreeOldestKeys { queue: name(reader)? },
             DELETE => Self::Delete { queue: name(reader)? },
             LIST_QUEUES => {
@@ -579,7 +589,7 @@ fn set(tag: u8, reader: &mut Reader<'_>) -> Result<JobOp, Malformed> {
     Ok(JobOp::Set { queue, changes, texts })
 }
 
-fn move_items(reader: &mut Reader<'_>, is_trusted: bool) -> Result<JobOp, Malformed> {
+fn move_items(reader: &mut Reader<'_>, is_trusted: bool, way: Way) -> Result<JobOp, Malformed> {
     let (queue, to) = (name(reader)?, read_text(reader, MAX_NAME)?);
     let ids = list_of_numbers(reader, MAX_TOUCHED)?;
     if !ids.is_sorted_by(|id, next| id < next) {
@@ -591,6 +601,7 @@ fn move_items(reader: &mut Reader<'_>, is_trusted: bool) -> Result<JobOp, Malfor
         ids,
         time: time(reader)?,
         is_trusted,
+        way,
     })
 }
 

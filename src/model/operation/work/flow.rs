@@ -1,7 +1,7 @@
 //! Flows: a job saves its place, starts children and waits for them (docs/internals/flows.md).
 //!
 //! ```text
-//! flow   flags | parent | failure | saved?      `x?` is a bool, and then x if that is true. Flags tell which others follow
+//! flow   flags | parent | failure | life | saved?      `x?` is a bool, and then x if that is true. Flags tell which others follow
 //! saved  version | lease | checkpoint? | progress? | wait? | children? | flags | last result | home | mailbox
 //! save   lease | version | checkpoint? | progress? | batches | drops through | wait? | flags | signal read | wait for
 //! ```
@@ -10,7 +10,7 @@ use super::encoding::{
     batches, flags, maybe, write_batches, write_content, write_flags, write_maybe,
 };
 use super::limits::MAX_SAVED;
-use super::{Batch, Content, Failure, Mailbox, WaitFor};
+use super::{Batch, Content, Failure, Life, Mailbox, WaitFor};
 use crate::model::codec::{Malformed, Reader, Writer};
 use crate::model::operation::QueueId;
 
@@ -28,7 +28,7 @@ pub struct Link {
 pub struct Flow {
     /// The job that started it. That one can be gone.
     pub parent: Option<Link>,
-    /// Whether it is a child that has paid for what it can save or return. All are from level 5 on.
+    /// Whether it is a child or a failure handler that has paid for what it can save or return.
     pub is_prepaid: bool,
     /// None until its first [`Save`] or signal.
     pub saved: Option<Box<Saved>>,
@@ -36,6 +36,8 @@ pub struct Flow {
     pub failure: Option<Box<Failure>>,
     /// Whether it is dead, and its handler is still to be stored.
     pub owes_handler: bool,
+    /// Never [`Life::NONE`]. None under the rules of 0.6.0.
+    pub life: Option<Box<Life>>,
 }
 
 /// Where a job's checkpoint and signals were written.
@@ -86,7 +88,7 @@ pub struct Progress {
 /// All children that a job has ever started. Each counts in exactly one field.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Children {
-    /// They are ready, leased or delayed.
+    /// They are ready, leased or delayed, or dead and not settled yet.
     pub live: u64,
     /// They were acked.
     pub done: u64,
@@ -155,6 +157,9 @@ pub struct ResultPage {
 }
 
 impl Link {
+    /// Comes before every job.
+    pub(crate) const FIRST: Self = Self { queue: 0, id: 0 };
+
     pub(crate) fn encode(&self, writer: &mut Writer<'_>) {
         writer.zigzag(self.queue);
         writer.varint(self.id);
@@ -180,21 +185,24 @@ impl Flow {
     }
 
     pub(crate) fn encode(&self, writer: &mut Writer<'_>) {
-        let Self { parent, is_prepaid, saved, failure, owes_handler } = self;
-        write_flags([parent.is_some(), *is_prepaid, failure.is_some(), *owes_handler], writer);
+        let Self { parent, is_prepaid, saved, failure, owes_handler, life } = self;
+        let (has_parent, has_failure) = (parent.is_some(), failure.is_some());
+        write_flags([has_parent, *is_prepaid, has_failure, *owes_handler, life.is_some()], writer);
         parent.iter().for_each(|it| it.encode(writer));
         failure.iter().for_each(|it| it.encode(writer));
+        life.iter().for_each(|it| it.encode(writer));
         write_maybe(saved.as_deref(), writer, Saved::encode);
     }
 
     /// Reads what [`Self::encode`] wrote of a flow that is not the default.
     pub(crate) fn decode(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
-        let [has_parent, is_prepaid, has_failure, owes_handler] = flags(reader)?;
+        let [has_parent, is_prepaid, has_failure, owes_handler, has_life] = flags(reader)?;
         let flow = Self {
             parent: has_parent.then(|| Link::decode(reader)).transpose()?,
             is_prepaid,
             failure: has_failure.then(|| Failure::decode(reader)).transpose()?.map(Box::new),
             owes_handler,
+            life: has_life.then(|| Life::decode(reader)).transpose()?.map(Box::new),
             saved: maybe(reader, Saved::decode)?.map(Box::new),
         };
         if flow == Self::default() { Err(Malformed("a job's flow is empty")) } else { Ok(flow) }

@@ -8,6 +8,7 @@ mod failure;
 pub(crate) mod filter;
 mod flow;
 pub(crate) mod job_event;
+mod life;
 pub mod limits;
 mod overrides;
 mod past;
@@ -32,6 +33,7 @@ pub use self::filter::Cause;
 pub use self::flow::{
     Children, Flow, ForParents, Home, Link, Progress, ResultPage, Save, Saved, Whose,
 };
+pub use self::life::{Handled, Leaving, Life, Retry, Way};
 pub use self::overrides::{Overrides, SettingSet};
 pub use self::past::{Past, Source};
 pub(crate) use self::schedule::DECLARED;
@@ -97,11 +99,11 @@ pub enum JobOp {
         /// 1 to [`limits::MAX_TOUCHED`].
         most: u32,
     },
-    /// Give a signal to a job that is not dead.
+    /// Give a signal to a job that lives, or that a plain retry would take.
     Signal {
         /// The queue's name.
         queue: Box<str>,
-        /// Which job. No other one that is not dead can have the key.
+        /// Which job. Of several with the key, the oldest live one.
         by: By,
         /// The signal.
         signal: Signal,
@@ -229,6 +231,8 @@ pub enum JobOp {
         time: u64,
         /// Whether the caller could have saved checkpoints in the queue that gets them. See [`Home`].
         is_trusted: bool,
+        /// How dead letters go on that return to their source.
+        way: Way,
     },
     /// Tell what holds a key.
     GetKey {
@@ -393,11 +397,18 @@ impl JobOp {
     pub fn level(&self) -> Level {
         let of_items = self.items().map(Content::level);
         match self {
+            Self::Move { way: Way::Resume | Way::Restart, .. }
+            | Self::Change { action: ItemAction::Resume, .. } => Level::V0_7,
+            Self::Set { texts, .. } if !texts.undoes.is_empty() => Level::V0_7,
             Self::Push { .. } => of_items.fold(Level::V0_2, Level::max),
             Self::Commit { .. } => of_items.fold(Level::V0_3, Level::max),
-            Self::SetSchedule { schedule, .. } if schedule.is_interval() => Level::V0_6,
+            Self::SetSchedule { schedule, .. } if schedule.is_interval() => {
+                schedule.item.level().max(Level::V0_6)
+            }
             Self::SetSchedule { schedule, .. } => schedule.item.level().max(Level::V0_3),
-            Self::Save(save) if save.finished_step || save.uses_signals() => Level::V0_6,
+            Self::Save(save) if save.finished_step || save.uses_signals() => {
+                of_items.fold(Level::V0_6, Level::max)
+            }
             Self::Set { texts, .. } if texts.has_those_of_0_6() => Level::V0_6,
             Self::Signal { .. }
             | Self::GetItem { by: By::ScopedKey { .. }, .. }
@@ -606,13 +617,24 @@ pub enum ItemAction {
     Cancel,
     /// They are removed.
     Remove,
-    /// They become dead, and get no failure handlers.
+    /// Under the rules of 0.6.0, they become dead and get no failure handlers. Otherwise it is a cancel.
     CancelQuietly,
-    /// Dead ones without children become ready, and lose what they have saved. One with many results only loses some of those.
+    /// A retry with [`Way::Restart`].
     Restart,
+    /// A retry with [`Way::Resume`].
+    Resume,
 }
 
 impl ItemAction {
+    /// The retry in this way.
+    pub fn of(way: Way) -> Self {
+        match way {
+            Way::ByTask => Self::Retry,
+            Way::Resume => Self::Resume,
+            Way::Restart => Self::Restart,
+        }
+    }
+
     /// Its word in logs.
     pub(crate) fn name(self) -> &'static str {
         match self {
@@ -620,6 +642,7 @@ impl ItemAction {
             Self::RetryNow => "retry_now",
             Self::Cancel | Self::CancelQuietly => "cancel",
             Self::Restart => "restart",
+            Self::Resume => "resume",
             Self::Remove => "remove",
         }
     }
@@ -637,6 +660,11 @@ pub struct Selection {
 }
 
 impl Selection {
+    /// Whether it takes an item with this state and this last lease.
+    pub(crate) fn allows(&self, (state, lease): (State, u64)) -> bool {
+        self.states.allows(state) && (self.before_lease == 0 || lease < self.before_lease)
+    }
+
     /// Whether its caller says that the jobs are in a file.
     pub(crate) fn is_export(&self) -> bool {
         self.before_lease > 0 && self.ids.first() == Some(&limits::EXPORT_MARK)

@@ -101,6 +101,12 @@ options! {
         key_scope: Arc<str>, 9, V0_6, 1..=MAX_NAME, "key_scope" "is longer than 100 bytes";
         /// How long after its push it is removed, in milliseconds.
         max_age: u64, 10, V0_6, 1_000..=MAX_AHEAD, "max_age" "is out of its range: 1 s to 366 days";
+        /// Its task's `keep_keys`, in seconds. It counts only in a queue that keeps no keys by itself.
+        keep_key: u32, 11, V0_7, 1..=MAX_KEEP, "keep_key" "is out of its range: 0 s to 366 days";
+        /// Likewise its task's `key_window`, which wins over that.
+        key_window: u32, 12, V0_7, 1..=MAX_KEEP, "key_window" "is out of its range: 0 s to 366 days";
+        /// Whether its task has a failure handler, also if its queue does not know that yet. It is true or absent.
+        on_failure: bool, 13, V0_7, 1..=1, "on_failure" "is not true";
     }
 }
 

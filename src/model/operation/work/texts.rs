@@ -3,15 +3,16 @@
 //!
 //! ```text
 //! texts       changes | overrides, if those have the flag `as_override`
-//! changes     flags | dead queue? | how many annotations | annotations, keys rising | handlers? | attempts? | cleared?
+//! changes     flags | dead queue? | how many annotations | annotations, keys rising | handlers? | attempts? | cleared? | undoes?
 //! handlers    how many | task and whether it has one, for each; names rising
 //! attempts    how many | task and its max attempts, for each; names rising
+//! undoes      how many | task, whether it has a value and that, for each; names rising
 //! annotation  key | has a value | the value, if so
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::encoding::{flags, number, read_text, text, write_flags};
+use super::encoding::{flags, maybe, number, read_text, text, write_flags, write_maybe};
 use super::limits::{
     MAX_ANNOTATION_BYTES, MAX_ANNOTATION_KEY, MAX_ANNOTATIONS, MAX_ATTEMPTS, MAX_HANDLED, MAX_NAME,
     MAX_TASKS,
@@ -30,6 +31,8 @@ pub struct Texts {
     pub on_failure: BTreeSet<Box<str>>,
     /// The tasks that have max attempts of their own, and those.
     pub task_attempts: BTreeMap<Box<str>, u32>,
+    /// Whether the failure handler of a task undoes its job's saved work.
+    pub undoes: BTreeMap<Box<str>, bool>,
     /// None if no setting is overridden.
     pub overrides: Option<Box<Overrides>>,
 }
@@ -45,6 +48,8 @@ pub struct TextChanges {
     pub on_failure: BTreeMap<Box<str>, bool>,
     /// At most [`MAX_TASKS`] tasks, and their max attempts from now on; 0 for none of their own.
     pub task_attempts: BTreeMap<Box<str>, u32>,
+    /// At most [`MAX_TASKS`] tasks, and their [`Texts::undoes`] from now on.
+    pub undoes: BTreeMap<Box<str>, Option<bool>>,
     /// Whether the call's settings and its dead queue become overrides.
     pub as_override: bool,
     /// The overrides that end before all else.
@@ -72,11 +77,18 @@ impl Texts {
         }
         texts.task_attempts.extend(changes.task_attempts.clone());
         texts.task_attempts.retain(|_, most| *most > 0);
+        for (task, undoes) in &changes.undoes {
+            match undoes {
+                Some(undoes) => texts.undoes.insert(task.clone(), *undoes),
+                None => texts.undoes.remove(task),
+            };
+        }
+        let tasks = [texts.on_failure.len(), texts.task_attempts.len(), texts.undoes.len()];
         let bytes: usize = texts.annotations.iter().map(|(key, it)| key.len() + it.len()).sum();
         (texts.annotations.len() <= MAX_ANNOTATIONS
             && bytes <= MAX_ANNOTATION_BYTES
-            && texts.on_failure.len().max(texts.task_attempts.len()) <= MAX_TASKS)
-            .then_some(texts)
+            && tasks.into_iter().all(|count| count <= MAX_TASKS))
+        .then_some(texts)
     }
 
     /// Their bytes, in snapshots and digests.
@@ -87,6 +99,7 @@ impl Texts {
             annotations: annotations.collect(),
             on_failure: self.on_failure.iter().map(|task| (task.clone(), true)).collect(),
             task_attempts: self.task_attempts.clone(),
+            undoes: self.undoes.iter().map(|(task, it)| (task.clone(), Some(*it))).collect(),
             as_override: self.overrides.is_some(),
             clear: SettingSet::default(),
         };
@@ -107,7 +120,10 @@ impl Texts {
 impl TextChanges {
     /// Whether they change nothing.
     pub fn is_empty(&self) -> bool {
-        self.dead_queue.is_none() && self.annotations.is_empty() && !self.has_those_of_0_6()
+        self.dead_queue.is_none()
+            && self.annotations.is_empty()
+            && self.undoes.is_empty()
+            && !self.has_those_of_0_6()
     }
 
     /// Whether they have any that release 0.5.0 does not know.
@@ -127,8 +143,10 @@ impl TextChanges {
         let [has_handlers, has_attempts, clears] =
             [self.on_failure.is_empty(), self.task_attempts.is_empty(), self.clear.is_empty()]
                 .map(|is_empty| !is_empty);
-        let has_dead_queue = self.dead_queue.is_some();
-        write_flags([has_dead_queue, has_handlers, has_attempts, self.as_override, clears], writer);
+        let (has_dead_queue, has_undoes) = (self.dead_queue.is_some(), !self.undoes.is_empty());
+        let all =
+            [has_dead_queue, has_handlers, has_attempts, self.as_override, clears, has_undoes];
+        write_flags(all, writer);
         self.dead_queue.iter().for_each(|name| text(name, writer));
         writer.count(self.annotations.len());
         for (key, value) in &self.annotations {
@@ -140,11 +158,15 @@ impl TextChanges {
         if clears {
             self.clear.encode(writer);
         }
+        write_tasks(&self.undoes, writer, |undoes, writer| {
+            write_maybe(undoes, writer, |undoes, writer| writer.bool(undoes))
+        });
     }
 
     /// Reads what [`Self::encode`] wrote of changes that are not empty.
     pub(crate) fn decode(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
-        let [has_dead_queue, has_handlers, has_attempts, as_override, clears] = flags(reader)?;
+        let [has_dead_queue, has_handlers, has_attempts, as_override, clears, has_undoes] =
+            flags(reader)?;
         let dead_queue = has_dead_queue.then(|| read_text(reader, MAX_NAME)).transpose()?;
         let mut changes = Self { dead_queue, as_override, ..Self::default() };
         for _ in 0..reader.count(2 * MAX_ANNOTATIONS)? {
@@ -162,6 +184,9 @@ impl TextChanges {
         }
         if clears {
             changes.clear = SettingSet::decode(reader)?;
+        }
+        if has_undoes {
+            changes.undoes = read_tasks(reader, |reader| maybe(reader, Reader::bool))?;
         }
         if changes.is_empty() { Err(Malformed("no text is changed")) } else { Ok(changes) }
     }

@@ -7,7 +7,7 @@ use super::times;
 use crate::model::operation::work::filter::{Cause, Death, Filter};
 use crate::model::operation::work::limits::{MAX_ERROR, MAX_HEADERS, MAX_TOUCHED};
 use crate::model::operation::work::task::LONGEST_TASK;
-use crate::model::operation::work::{ItemAction, JobOp, Selection, StateSet};
+use crate::model::operation::work::{ItemAction, Selection, StateSet};
 use crate::net::proto::change_items_request::Action;
 use crate::net::proto::{ChangeItemsRequest, ItemFilter, item_filter};
 
@@ -81,7 +81,10 @@ impl Check {
         ids.into_iter().take(MAX_TOUCHED).collect()
     }
 
-    pub(super) fn change(&mut self, request: ChangeItemsRequest) -> JobOp {
+    pub(super) fn change(
+        &mut self,
+        request: ChangeItemsRequest,
+    ) -> (Box<str>, ItemAction, Selection) {
         let action = match request.action() {
             Action::Retry => ItemAction::Retry,
             Action::RetryNow => ItemAction::RetryNow,
@@ -92,7 +95,7 @@ impl Check {
                 ItemAction::Retry
             }
         };
-        let ChangeItemsRequest { queue, action: _, ids, states, before_lease } = request;
+        let ChangeItemsRequest { queue, action: _, ids, states, before_lease, .. } = request;
         if !(1..=MAX_TOUCHED).contains(&ids.len()) {
             self.wrong(
                 "ids",
@@ -100,7 +103,7 @@ impl Check {
             );
         }
         let selection = Selection { ids, states: self.states("states", states), before_lease };
-        JobOp::Change { queue: self.name("queue", queue), action, selection }
+        (self.name("queue", queue), action, selection)
     }
 
     /// A state that this release does not know must not widen a filter to all items.

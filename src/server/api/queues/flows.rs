@@ -129,7 +129,16 @@ pub(super) fn failure(death: work::Failure) -> proto::Failure {
         Cause::Cancelled => proto::item_filter::Cause::Cancelled,
     };
     let [queue, task, error, key] = [queue, task, error, key].map(String::from);
-    proto::Failure { queue, id, task, cause: cause.into(), error, attempts, key }
+    proto::Failure {
+        queue,
+        id,
+        task,
+        cause: cause.into(),
+        error,
+        attempts,
+        key,
+        checkpoint: Vec::new(),
+    }
 }
 
 /// The first dead child of a job, if the viewer could see its error in its own queue.

@@ -9,6 +9,7 @@ mod find;
 mod flows;
 mod job;
 mod kept;
+mod left_dead;
 mod memory;
 mod moves;
 mod new_items;
@@ -17,6 +18,7 @@ mod receive;
 mod release;
 mod request;
 mod response;
+mod retries;
 pub(super) mod scopes;
 mod settings;
 mod signals;
@@ -422,11 +424,7 @@ impl Queues for QueuesService {
         &self,
         request: Request<ChangeItemsRequest>,
     ) -> Result<Response<ChangeItemsResponse>, Status> {
-        let (call, mut check) = (Call::of(&request), Check::default());
-        let work = check.change(request.into_inner());
-        let (changed, skipped, sequence) =
-            self.execute(call, check, work).await?.changed_and_skipped();
-        Ok(Response::new(ChangeItemsResponse { changed, sequence, skipped }))
+        self.change_chosen(Call::of(&request), request.into_inner()).await.map(Response::new)
     }
 
     async fn get_key(
@@ -558,14 +556,7 @@ impl Queues for QueuesService {
         &self,
         request: Request<RetryItemsRequest>,
     ) -> Result<Response<RetryItemsResponse>, Status> {
-        let call = Call::of(&request);
-        let mut check = Check::default();
-        let RetryItemsRequest { queue, ids } = request.into_inner();
-        let queue = check.name("queue", queue);
-        check.any_ids("ids", &ids);
-        let (retried, skipped, sequence) =
-            self.execute(call, check, JobOp::Retry { queue, ids }).await?.changed_and_skipped();
-        Ok(Response::new(RetryItemsResponse { retried, sequence, skipped }))
+        self.retry_dead(Call::of(&request), request.into_inner()).await.map(Response::new)
     }
 
     async fn move_items(

@@ -4,16 +4,16 @@
 
 use std::collections::BTreeMap;
 
-use tokio::time::Instant;
 use tonic::Code;
 use tonic::Status;
 
 use super::QueuesService;
 use super::request::Check;
+use super::retries::Changes;
 use super::times::now;
 use crate::core::jobs::queue::MovePage;
 use crate::model::operation::Name;
-use crate::model::operation::work::{JobOp, State};
+use crate::model::operation::work::{JobOp, State, Way};
 use crate::net::proto::{
     MoveItemsByIdRequest, MoveItemsByIdResponse, MoveItemsRequest, MoveItemsResponse,
 };
@@ -23,13 +23,11 @@ use crate::server::callers::Right;
 
 /// One call's moves.
 struct Mover<'a> {
-    service: &'a QueuesService,
-    call: Call,
-    deadline: Instant,
-    queue: Box<str>,
+    changes: Changes<'a>,
+    queue: Name,
     /// None if each item goes back to its source.
     to: Option<Box<str>>,
-    counts: MoveItemsByIdResponse,
+    way: Way,
 }
 
 impl QueuesService {
@@ -41,8 +39,8 @@ impl QueuesService {
         let MoveItemsRequest { queue, to_queue, page_size, page_token, with_delayed } = request;
         let mut check = Check::default();
         let (most, after) = (check.page_size(page_size) as usize, check.id_token(&page_token));
-        let mover = Mover::begin(self, call, check, [queue, to_queue]).await?;
-        let (name, to_one) = (Name::from(&*mover.queue), mover.to.is_some());
+        let mover = Mover::begin(self, call, check, [queue, to_queue], Way::ByTask).await?;
+        let (name, to_one) = (mover.queue.clone(), mover.to.is_some());
         let states =
             with_delayed.then_some(State::Delayed).into_iter().chain([State::Ready]).collect();
         let page = self
@@ -51,24 +49,26 @@ impl QueuesService {
             .read(move |it| it.page_to_move(&name, states, (after, most), to_one));
         let MovePage { count, ids, next } =
             page.await.map_err(Failure::Refused)?.unwrap_or_default();
-        let MoveItemsByIdResponse { moved, sequence, skipped } = mover.finish(ids).await?;
+        let MoveItemsByIdResponse { moved, sequence, skipped, left_dead } =
+            mover.finish(ids).await?;
         let next_page_token = next.map(|id| id.to_string()).unwrap_or_default();
         let stayed = count as u32 - moved;
-        Ok(MoveItemsResponse { moved, sequence, stayed, next_page_token, skipped })
+        Ok(MoveItemsResponse { moved, sequence, stayed, next_page_token, skipped, left_dead })
     }
 
     pub(super) async fn move_chosen(
         &self,
         mut call: Call,
-        MoveItemsByIdRequest { queue, to_queue, ids }: MoveItemsByIdRequest,
+        MoveItemsByIdRequest { queue, to_queue, ids, mode }: MoveItemsByIdRequest,
     ) -> Result<MoveItemsByIdResponse, Status> {
         call.method = Some("MoveItemsById");
         let mut check = Check::default();
         let mut ids = Vec::from_iter(check.id_set("ids", ids));
-        let mover = Mover::begin(self, call, check, [queue, to_queue]).await?;
+        let way = check.way(mode);
+        let mover = Mover::begin(self, call, check, [queue, to_queue], way).await?;
         // A move back is a retry, and any dead job can be retried alone.
         if mover.to.is_some() {
-            let name = Name::from(&*mover.queue);
+            let name = mover.queue.clone();
             let read = self.executor.replica().read(move |it| it.first_in_groups(&name, &ids));
             ids = read.await.map_err(Failure::Refused)?;
         }
@@ -83,34 +83,27 @@ impl<'a> Mover<'a> {
         call: Call,
         mut check: Check,
         [queue, to]: [String; 2],
+        way: Way,
     ) -> Result<Self, Status> {
         let (queue, to) = (check.name("queue", queue), check.optional_name("to_queue", to));
         if to.as_ref() == Some(&queue) {
             check.wrong("to_queue", "is the queue itself, but must be another one");
         }
-        let deadline = Instant::now() + call.timeout;
-        let mut mover =
-            Self { service, call, deadline, queue, to: to.clone(), counts: Default::default() };
-        mover.step(check, to, Vec::new()).await?;
-        Ok(mover)
-    }
-
-    async fn step(
-        &mut self,
-        check: Check,
-        to: Option<Box<str>>,
-        ids: Vec<u64>,
-    ) -> Result<(), Status> {
-        self.call.timeout = self.deadline.saturating_duration_since(Instant::now());
+        check.finish().map_err(Failure::Invalid)?;
         let is_trusted =
-            to.as_deref().is_none_or(|to| self.call.viewer().has(Right::Work, &Name::from(to)));
-        let work = JobOp::Move { queue: self.queue.clone(), to, ids, time: now(), is_trusted };
-        let (moved, skipped);
-        (moved, skipped, self.counts.sequence) =
-            self.service.execute(self.call.clone(), check, work).await?.changed_and_skipped();
-        self.counts.moved += moved;
-        self.counts.skipped += skipped;
-        Ok(())
+            to.as_deref().is_none_or(|to| call.viewer().has(Right::Work, &Name::from(to)));
+        let (mut changes, name) = (Changes::new(service, call), Name::from(&*queue));
+        changes
+            .order(JobOp::Move {
+                queue,
+                to: to.clone(),
+                ids: Vec::new(),
+                time: now(),
+                is_trusted,
+                way,
+            })
+            .await?;
+        Ok(Self { changes, queue: name, to, way })
     }
 
     /// Moves the items with these rising ids.
@@ -119,16 +112,14 @@ impl<'a> Mover<'a> {
             _ if ids.is_empty() => BTreeMap::new(),
             Some(to) => BTreeMap::from([(to, ids)]),
             None => {
-                let name = Name::from(&*self.queue);
-                let read =
-                    self.service.executor.replica().read(move |it| it.by_source(&name, &ids));
-                read.await.map_err(Failure::Refused)?
+                let name = self.queue.clone();
+                self.changes.read(move |it| it.by_source(&name, &ids)).await?
             }
         };
-        let mut refusal = None;
+        let (mut moved, mut refusal) = (0, None);
         for (target, ids) in targets {
-            match self.step(Check::default(), Some(target), ids).await {
-                Ok(()) => {}
+            match self.changes.move_to([&self.queue, &Name::from(&*target)], ids, self.way).await {
+                Ok(count) => moved += count,
                 // The items of a source that was deleted stay.
                 Err(status) if status.code() == Code::NotFound && self.to.is_none() => {}
                 // One that is full or forbidden must not hold up the items of the others.
@@ -143,6 +134,7 @@ impl<'a> Mover<'a> {
                 Err(status) => return Err(status),
             }
         }
-        refusal.map_or(Ok(self.counts), Err)
+        let (sequence, (skipped, left_dead)) = (self.changes.sequence, self.changes.left_dead());
+        refusal.map_or(Ok(MoveItemsByIdResponse { moved, sequence, skipped, left_dead }), Err)
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::request::Check;
+use super::request::{Check, seconds};
 use super::scopes;
 use super::times::{self, now};
 use crate::model::codec::Writer;
@@ -224,6 +224,9 @@ fn options(item: &proto::NewItem, now: u64, topic: Option<&Arc<str>>) -> ItemOpt
         replace,
         key_scope,
         max_age,
+        keep_key,
+        key_window,
+        on_failure,
         body: _,
         text: _,
         headers: _,
@@ -231,6 +234,10 @@ fn options(item: &proto::NewItem, now: u64, topic: Option<&Arc<str>>) -> ItemOpt
     let text = |text: &str| (!text.is_empty()).then(|| Arc::from(text));
     let length = |length| times::length(length).unwrap_or(u64::MAX);
     let time = |time| times::time(time).filter(|time| *time <= now + MAX_AHEAD).unwrap_or(u64::MAX);
+    // A task's times are the same for all its jobs, and mean nothing to one without a key.
+    let kept = |time: &Option<_>| {
+        time.map(|it| seconds(it).unwrap_or(u32::MAX)).filter(|it| *it > 0 && !key.is_empty())
+    };
     ItemOptions {
         group: text(group),
         delay: delay.map(length).filter(|delay| *delay > 0),
@@ -242,6 +249,9 @@ fn options(item: &proto::NewItem, now: u64, topic: Option<&Arc<str>>) -> ItemOpt
         topic: topic.cloned(),
         key_scope: text(key_scope),
         max_age: max_age.map(length),
+        keep_key: kept(keep_key),
+        key_window: kept(key_window),
+        on_failure: on_failure.then_some(true),
     }
 }
 

@@ -10,7 +10,7 @@ use prost::Message as _;
 use super::times::{date, duration, now, timestamp};
 use crate::model::operation::work::limits::{MAX_ANSWER, MAX_NAME};
 use crate::model::operation::work::{
-    Content, Flow, Item, KeyStatus, Past, Saved, Schedule, Source, State,
+    Content, Flow, Handled, Item, KeyStatus, Life, Past, Saved, Schedule, Source, State,
 };
 use crate::net::proto;
 
@@ -33,13 +33,18 @@ pub(super) fn item(item: Item, as_text: bool) -> proto::Item {
         worker,
         past,
         flow,
+        waits_for,
+        is_outdated,
+        dead_checkpoint,
     } = item;
-    let Flow { parent, saved, failure, .. } = flow.map(|flow| *flow).unwrap_or_default();
+    let Flow { parent, saved, failure, life, .. } = flow.map(|flow| *flow).unwrap_or_default();
+    let life = life.map_or(Life::NONE, |it| *it);
     let Past { first_time, move_time, source } = past.map(|past| *past).unwrap_or_default();
     let time = |time: u64| (time > 0).then(|| timestamp(time));
     let (options, push_time) = (content.options(), content.push_time());
     let (due, removal) = (options.due(push_time), options.removal(push_time));
     let time_left = match (state, due) {
+        _ if life.is_blocked || life.retry.is_some() => None,
         (State::Delayed, _) if saved.as_deref().is_some_and(Saved::must_wait) => {
             let end = saved.as_ref().and_then(|it| it.mailbox.as_ref()?.open_wait()?.end);
             end.map(|end| Duration::from_millis(end.saturating_sub(now())))
@@ -76,7 +81,7 @@ pub(super) fn item(item: Item, as_text: bool) -> proto::Item {
         replace: options.replace.is_some(),
         expire_time: expires.map(|time| given_expiry.unwrap_or_else(|| timestamp(time))),
         worker: text(worker),
-        waits_for: 0,
+        waits_for,
         topic: text(options.topic),
         first_time: time(first_time),
         source: source.map(|Source { queue, id, attempts }| proto::Source {
@@ -91,9 +96,23 @@ pub(super) fn item(item: Item, as_text: bool) -> proto::Item {
         saved: saved.as_deref().map(super::flows::saved),
         child: parent.is_some(),
         parent: None,
-        failure: failure.map(|it| super::flows::failure(*it)),
+        failure: failure.map(|it| proto::Failure {
+            checkpoint: dead_checkpoint.map(|it| it.body().to_vec()).unwrap_or_default(),
+            ..super::flows::failure(*it)
+        }),
         key_scope: text(options.key_scope),
         remove_time: removal.map(timestamp),
+        handler: handler_of(life.handler).into(),
+        outdated: is_outdated,
+    }
+}
+
+fn handler_of(handled: Handled) -> proto::item::Handler {
+    match handled {
+        Handled::Unknown | Handled::Absent => proto::item::Handler::Unspecified,
+        Handled::Pending => proto::item::Handler::Pending,
+        Handled::Succeeded => proto::item::Handler::Succeeded,
+        Handled::Failed => proto::item::Handler::Failed,
     }
 }
 
@@ -127,6 +146,9 @@ pub(super) fn schedule(queue: &str, schedule: &Schedule, as_text: bool) -> proto
             replace: options.replace.is_some(),
             key_scope: text(options.key_scope),
             max_age: options.max_age.map(Duration::from_millis).map(duration),
+            keep_key: options.keep_key.map(|it| duration(Duration::from_secs(it.into()))),
+            key_window: options.key_window.map(|it| duration(Duration::from_secs(it.into()))),
+            on_failure: options.on_failure.is_some(),
         }),
         next_time: Some(date(crate::core::jobs::cron::next_time(schedule))),
         last_time: time(schedule.last_pushed()),

@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use ring::digest::{SHA256, digest};
 
+use crate::model::operation::work::Item;
 use crate::model::operation::work::limits::MAX_NAME;
+use crate::model::operation::work::task::{TaskHash, TaskMark};
 use crate::net::proto::NewItem;
 
 /// In the extensions of a request whose keys get no scopes. SQS has its own rule: one key for the whole queue.
@@ -29,6 +31,19 @@ pub(super) fn shortened(name: &str) -> Arc<str> {
     let hex: String = hash.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
     let start = &name[..name.floor_char_boundary(MAX_NAME - hex.len() - 1)];
     format!("{start}#{hex}").into()
+}
+
+/// Only a job or a result that names another task is not. The topic of an event chooses its task.
+pub(super) fn is_of_task(item: &Item, task: &str) -> bool {
+    let content = item.shown_content();
+    content.options().topic.is_some()
+        || match content.task_mark() {
+            Some(TaskMark::Name(name)) => name == task.as_bytes(),
+            Some(TaskMark::Hash(hash)) => {
+                [TaskHash::OTHER, TaskHash::of(task.as_bytes())].contains(&hash)
+            }
+            None => true,
+        }
 }
 
 #[cfg(test)]

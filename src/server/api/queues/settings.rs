@@ -40,6 +40,8 @@ impl Check {
             task_attempts,
             default_attempts,
             override_declared: _,
+            undoes,
+            remove_undoes,
         } = request;
         let (queue, policy) = (self.name("queue", queue), policy.unwrap_or_default());
         let (max_per_period, rate_period) = self.rate(&policy);
@@ -79,11 +81,14 @@ impl Check {
                 .map(|it| it.is_empty() || viewer.has(Right::Work, &Name::from(it))),
         };
         self.in_range(&changes, str::to_owned);
+        let removed = remove_undoes.into_iter().map(|task| (task, None));
+        let undoes = removed.chain(undoes.into_iter().map(|(task, it)| (task, Some(it)))).collect();
         let texts = TextChanges {
             dead_queue: policy.dead_queue.map(|name| self.dead_queue(name, &queue)),
             annotations: self.annotations(annotations, remove_annotations),
             on_failure: self.tasks("on_failure", on_failure),
             task_attempts: self.tasks("task_attempts", task_attempts),
+            undoes: self.tasks("undoes", undoes),
             as_override,
             clear: self.cleared(&clear_overrides),
         };
@@ -97,11 +102,15 @@ impl Check {
             );
         }
         if as_override
-            && texts.annotations.len() + texts.on_failure.len() + texts.task_attempts.len() > 0
+            && texts.annotations.len()
+                + texts.on_failure.len()
+                + texts.task_attempts.len()
+                + texts.undoes.len()
+                > 0
         {
             self.wrong(
                 "as_override",
-                "is set, but annotations, on_failure and task_attempts cannot be overrides: set them in a call of their own",
+                "is set, but annotations, on_failure, task_attempts and undoes cannot be overrides: set them in a call of their own",
             );
         }
         if must_exist && must_be_new {
@@ -227,7 +236,15 @@ pub(super) fn whole_queue(summary: &QueueSummary) -> proto::Queue {
     let on_failure = on_failure.map(|task| task.to_string()).collect();
     let attempts = summary.texts.iter().flat_map(|texts| &texts.task_attempts);
     let task_attempts = attempts.map(|(task, most)| (task.to_string(), *most)).collect();
-    proto::Queue { annotations: annotations.collect(), on_failure, task_attempts, ..queue(summary) }
+    let undoes = summary.texts.iter().flat_map(|texts| &texts.undoes);
+    let undoes = undoes.map(|(task, it)| (task.to_string(), *it)).collect();
+    proto::Queue {
+        annotations: annotations.collect(),
+        on_failure,
+        task_attempts,
+        undoes,
+        ..queue(summary)
+    }
 }
 
 /// A queue as lists have it: without annotations, which can be long.
@@ -263,6 +280,7 @@ pub(in crate::server::api) fn queue(queue: &QueueSummary) -> proto::Queue {
         on_failure: Vec::new(),
         overrides,
         task_attempts: HashMap::new(),
+        undoes: HashMap::new(),
         default_attempts: settings.has_default_attempts(),
         policy: Some(policy(settings, dead_queue)),
     }

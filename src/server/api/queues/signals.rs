@@ -5,13 +5,17 @@ use tonic::Status;
 use super::QueuesService;
 use super::answered::{Answered, unanswerable};
 use super::request::Check;
+use super::scopes::is_of_task;
 use super::times::{length, now, timestamp};
+use crate::core::jobs::queue::Queues;
+use crate::model::operation::Name;
 use crate::model::operation::work::limits::{MAX_AHEAD, MAX_SIGNAL};
-use crate::model::operation::work::{JobOp, JobReply, Mailbox, Signal, WaitFor};
+use crate::model::operation::work::{By, JobOp, JobReply, Mailbox, Signal, WaitFor};
 use crate::net::proto::signal_wait::State;
 use crate::net::proto::{
     self, SendSignalRequest, SendSignalResponse, get_item_request, send_signal_request,
 };
+use crate::server::api::errors::Failure;
 use crate::server::api::executor::Call;
 
 impl QueuesService {
@@ -20,8 +24,9 @@ impl QueuesService {
         mut call: Call,
         request: SendSignalRequest,
     ) -> Result<SendSignalResponse, Status> {
-        let SendSignalRequest { queue, by, name, body, text, one_time_name, key_scope } = request;
-        let mut check = Check::default();
+        let SendSignalRequest { queue, by, name, body, text, one_time_name, key_scope, task } =
+            request;
+        let (mut check, unnamed) = (Check::default(), call.clone());
         if let Some(name) = check.one_time_name(one_time_name, false) {
             call.name_once(&name);
         }
@@ -43,10 +48,30 @@ impl QueuesService {
         }
         let sender = call.viewer().0.map(|caller| caller.name().into()).unwrap_or_default();
         let signal = Signal { number: 0, name, value: value.into(), sender, time: now() };
-        let Answered { done, sequence, duplicate, .. } =
-            self.execute(call, check, JobOp::Signal { queue, by, signal }).await?;
+        let to = |by| JobOp::Signal { queue: queue.clone(), by, signal: signal.clone() };
+        let mut by = by;
+        if matches!(by, By::Id(_)) && !task.is_empty() {
+            check.so_far()?;
+            let mut is_its = self.has_task(&queue, &by, &task).await?;
+            if is_its.is_none() {
+                // No job has the id 0. This brings the replica up to date.
+                self.executor.execute(unnamed, to(By::Id(0)).into()).await?;
+                is_its = self.has_task(&queue, &by, &task).await?;
+            }
+            by = if is_its == Some(false) { By::Id(0) } else { by };
+        }
+        let Answered { done, sequence, duplicate, .. } = self.execute(call, check, to(by)).await?;
         let JobReply::Signalled(id, ended_wait) = done else { unanswerable(&done) };
         Ok(SendSignalResponse { id, ended_wait, sequence, duplicate })
+    }
+
+    /// None if this replica has no such job.
+    async fn has_task(&self, queue: &str, by: &By, task: &str) -> Result<Option<bool>, Failure> {
+        let (queue, by, task) = (Name::from(queue), by.clone(), task.to_owned());
+        let read = move |it: &Queues| {
+            Some(is_of_task(&it.named_jobs(&queue, &by, false).first()?.item, &task))
+        };
+        self.executor.replica().read(read).await.map_err(Failure::Refused)
     }
 }
 

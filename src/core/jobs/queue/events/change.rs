@@ -56,9 +56,11 @@ impl Declared {
             .task_attempts
             .iter()
             .map(|(task, it)| (format!("max-attempts of {task}"), it.to_string()));
+        let undoes =
+            texts.undoes.iter().map(|(task, it)| (format!("undoes of {task}"), it.to_string()));
         let overrides = overridden(queue).into_iter();
         let overrides = overrides.map(|(name, it)| (format!("{name} beneath its override"), it));
-        annotations.chain(handlers).chain(attempts).chain(overrides).collect()
+        annotations.chain(handlers).chain(attempts).chain(undoes).chain(overrides).collect()
     }
 
     fn own_texts(&self) -> Option<&Texts> {

@@ -1,4 +1,4 @@
-//! The dead items of a queue, by id and by the tick at which they died.
+//! The dead items of a queue, by id and by the tick at which they died. Also its dead letters, by where they died.
 
 use crate::core::jobs::packed::Table;
 use crate::model::operation::work::limits::MAX_TOUCHED;
@@ -10,92 +10,152 @@ pub(in crate::core::jobs::queue) struct Dead {
     dated: Table<u64>,
     by_tick: Table<(u64, u64)>,
     /// Few queues ever have any.
-    unsettled: Option<Box<Unsettled>>,
+    rare: Option<Box<Rare>>,
 }
 
 #[derive(Clone, PartialEq, Debug, Default)]
-struct Unsettled {
-    /// Those that wait to move to the dead queue.
-    letters: Table<u64>,
+struct Rare {
+    /// Those that wait for room, for their handlers or in the dead queue; and those of them that owe handlers.
+    waiting: Table<u64>,
+    owing: Table<u64>,
     /// Those that are stopping, by tick.
     stopping: Table<(u64, u64)>,
     /// How many cancelled jobs a worker may still run. It includes those that were retried since.
     running: u64,
+    /// Those that are about to be removed, and those whose retries wait. The tables above have neither.
+    leaving: Table<u64>,
+    returning: Table<u64>,
+    /// The dead letters, by the ids with which they died.
+    letters: Table<(u64, u64)>,
 }
 
-impl Unsettled {
+impl Rare {
     fn is_empty(&self) -> bool {
-        self.letters.is_empty() && self.stopping.is_empty() && self.running == 0
+        [&self.waiting, &self.leaving, &self.returning].into_iter().all(Table::is_empty)
+            && self.stopping.is_empty()
+            && self.letters.is_empty()
+            && self.running == 0
     }
+}
+
+/// What comes next for a dead item.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(in crate::core::jobs::queue) enum Prospect {
+    Stays,
+    Leaves,
+    Returns,
+}
+
+/// All of a dead item that decides where it is listed.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Listing {
+    pub(super) tick: u64,
+    pub(super) prospect: Prospect,
+    pub(super) waits: bool,
+    pub(super) owes_handler: bool,
+    pub(super) is_stopping: bool,
 }
 
 impl Dead {
+    /// How many callers see as dead.
     pub(in crate::core::jobs::queue) fn len(&self) -> u64 {
-        self.undated.len() + self.dated.len()
+        self.undated.len() + self.dated.len() + self.rare.as_ref().map_or(0, |it| it.leaving.len())
     }
 
-    pub(in crate::core::jobs::queue) fn insert(
-        &mut self,
-        tick: u64,
-        id: u64,
-        [waits, is_stopping]: [bool; 2],
-    ) -> bool {
+    /// The others.
+    pub(in crate::core::jobs::queue) fn returning(&self) -> Option<&Table<u64>> {
+        Some(&self.rare.as_ref()?.returning)
+    }
+
+    pub(super) fn insert(&mut self, id: u64, listing: Listing) -> bool {
+        let Listing { tick, prospect, waits, owes_handler, is_stopping } = listing;
         if is_stopping {
-            self.unsettled.get_or_insert_default().stopping.insert(&(tick, id), &());
+            self.rare.get_or_insert_default().stopping.insert(&(tick, id), &());
         }
         if waits {
-            self.unsettled.get_or_insert_default().letters.insert(&id, &());
+            self.rare.get_or_insert_default().waiting.insert(&id, &());
         }
-        match tick {
-            0 => self.undated.insert(&id, &()),
-            _ => self.dated.insert(&id, &()) && self.by_tick.insert(&(tick, id), &()),
+        if waits && owes_handler {
+            self.rare.get_or_insert_default().owing.insert(&id, &());
+        }
+        match (prospect, tick) {
+            (Prospect::Leaves, _) => self.rare.get_or_insert_default().leaving.insert(&id, &()),
+            (Prospect::Returns, _) => self.rare.get_or_insert_default().returning.insert(&id, &()),
+            (Prospect::Stays, 0) => self.undated.insert(&id, &()),
+            (Prospect::Stays, _) => {
+                self.dated.insert(&id, &()) && self.by_tick.insert(&(tick, id), &())
+            }
         }
     }
 
-    pub(in crate::core::jobs::queue) fn remove(&mut self, tick: u64, id: u64) -> bool {
-        self.unsettled.take_if(|it| {
-            it.letters.remove(&id);
+    pub(super) fn remove(&mut self, tick: u64, id: u64) {
+        self.rare.take_if(|it| {
+            for table in [&mut it.waiting, &mut it.owing, &mut it.leaving, &mut it.returning] {
+                table.remove(&id);
+            }
             it.stopping.remove(&(tick, id));
             it.is_empty()
         });
         match tick {
             0 => self.undated.remove(&id),
             _ => self.dated.remove(&id) && self.by_tick.remove(&(tick, id)),
-        }
+        };
     }
 
-    /// The lowest id of those that wait, from this one on.
-    pub(in crate::core::jobs::queue) fn letter_from(&self, id: u64) -> Option<u64> {
-        Some(self.unsettled.as_ref()?.letters.iter_from(&id).next()?.0)
+    /// The lowest id of those that wait for room, from this one on.
+    pub(in crate::core::jobs::queue) fn waiting_from(&self, id: u64) -> Option<u64> {
+        Some(self.rare.as_ref()?.waiting.iter_from(&id).next()?.0)
     }
 
-    /// The tick and the id of the item that has been stopping longest.
+    /// The first one whose handler waits for room.
+    pub(in crate::core::jobs::queue) fn first_owing(&self) -> Option<u64> {
+        Some(self.rare.as_ref()?.owing.first()?.0)
+    }
+
+    /// The tick and the id of each item that is stopping, the oldest first.
+    pub(in crate::core::jobs::queue) fn stopping(&self) -> impl Iterator<Item = (u64, u64)> {
+        self.rare.iter().flat_map(|it| it.stopping.keys())
+    }
+
     pub(in crate::core::jobs::queue) fn first_stopping(&self) -> Option<(u64, u64)> {
-        Some(self.unsettled.as_ref()?.stopping.first()?.0)
+        Some(self.rare.as_ref()?.stopping.first()?.0)
     }
 
     /// How many were cancelled, and may still run.
     pub(super) fn running(&self) -> u64 {
-        self.unsettled.as_ref().map_or(0, |it| it.running)
+        self.rare.as_ref().map_or(0, |it| it.running)
     }
 
     /// A job changes. It was among those before, and is so now, or not.
     pub(super) fn shift_running(&mut self, [ran, runs]: [bool; 2]) {
         if ran != runs {
-            let unsettled = self.unsettled.get_or_insert_default();
-            unsettled.running = unsettled.running + u64::from(runs) - u64::from(ran);
-            self.unsettled.take_if(|it| it.is_empty());
+            let rare = self.rare.get_or_insert_default();
+            rare.running = rare.running + u64::from(runs) - u64::from(ran);
+            self.rare.take_if(|it| it.is_empty());
         }
     }
 
-    /// The tick and the id of the item that died first.
+    /// A dead letter comes or goes.
+    pub(super) fn shift_letter(&mut self, died_as: u64, id: u64, is_here: [bool; 2]) {
+        let letters = &mut self.rare.get_or_insert_default().letters;
+        letters.shift(&is_here.map(|it| it.then_some((died_as, id))), &());
+        self.rare.take_if(|it| it.is_empty());
+    }
+
+    /// The ids of the dead letters that died with this id, in any queue.
+    pub(in crate::core::jobs::queue) fn letters(&self, died_as: u64) -> impl Iterator<Item = u64> {
+        self.rare.iter().flat_map(move |it| it.letters.under(&died_as)).map(|(id, ())| id)
+    }
+
+    /// The tick and the id of the item that died first, among those that stay.
     pub(in crate::core::jobs::queue) fn oldest(&self) -> Option<(u64, u64)> {
         self.undated.first().map(|(id, ())| (0, id)).or_else(|| Some(self.by_tick.first()?.0))
     }
 
     /// The lowest ids from this one on: one more than an operation touches, if there are so many.
-    pub(in crate::core::jobs::queue) fn ids_from(&self, from: u64) -> Vec<u64> {
-        let sets = [&self.undated, &self.dated].into_iter();
+    pub(in crate::core::jobs::queue) fn ids_from(&self, from: u64, with_leaving: bool) -> Vec<u64> {
+        let leaving = self.rare.as_ref().filter(|_| with_leaving).map(|it| &it.leaving);
+        let sets = [&self.undated, &self.dated].into_iter().chain(leaving);
         let mut ids: Vec<u64> = sets
             .flat_map(|set| set.iter_from(&from).take(MAX_TOUCHED + 1))
             .map(|(id, ())| id)

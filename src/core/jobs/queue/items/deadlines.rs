@@ -1,8 +1,8 @@
 //! What ends next in one queue: by a tick, by cleaning, or by the calendar.
 
 use super::item_record::{BY_CALENDAR, calendar_time, end_of};
+use super::life::stops::STOP_TIME;
 use super::ready_list::ReadyList;
-use super::stops::STOP_TIME;
 use super::work_state::{Wait, WorkState};
 use super::{Now, StoredQueue};
 use crate::model::operation::work::job_event::EventKind;
@@ -20,7 +20,8 @@ pub(in crate::core::jobs::queue) enum End {
     GroupSlots,
     /// The slots of a group under an earlier `rate_per_group`.
     EarlierEra,
-    KeptKey,
+    /// The kept key with this tick.
+    KeptKey(u64),
     Dead(u64),
     Idle,
 }
@@ -59,7 +60,7 @@ impl WorkState {
     /// What is cleaned next, and from which tick on.
     pub(in crate::core::jobs::queue) fn next_cleaning(&self) -> Option<(u64, End)> {
         let (indexes, settings) = (&self.indexes, &self.settings);
-        let key = indexes.keys().and_then(|keys| keys.oldest_tick());
+        let key = indexes.keys().and_then(|keys| keys.kept.next_end(settings.key_time()));
         let dead = if settings.keep_dead > 0 { indexes.dead.oldest() } else { None };
         let removal = |died: u64| end_of(died.max(self.keeps_dead_since), settings.keep_dead);
         let ends = [
@@ -68,7 +69,7 @@ impl WorkState {
                 .and_then(|it| it.results.first_abandoned())
                 .map(|_| (0, End::Result)),
             self.has_earlier_era().then_some((0, End::EarlierEra)),
-            key.map(|tick| (end_of(tick, settings.key_time()), End::KeptKey)),
+            key.map(|(end, tick)| (end, End::KeptKey(tick))),
             dead.map(|(died, id)| (removal(died), End::Dead(id))),
             self.idle_end().filter(|_| indexes.leased.is_empty()),
         ];
@@ -100,7 +101,7 @@ impl WorkState {
             End::Slots => self.slots.end(tick),
             End::GroupSlots => self.end_group_slots(),
             End::EarlierEra => self.carry_over_oldest(now),
-            End::KeptKey => drop(self.indexes.forget_key()),
+            End::KeptKey(kept) => drop(self.indexes.forget_key(kept)),
             End::Stop(_) | End::Result | End::Dead(_) => {}
             End::Idle => self.used_at = now.clock,
         }
@@ -156,10 +157,14 @@ impl StoredQueue {
 
     /// When the queue's `max_age` removes the item with the lowest id, and that id. Later items wait for it, so they need no index. An
     /// integer has no push time, and stays.
-    fn removal_of_oldest(&self) -> Option<(u64, u64)> {
+    pub(in crate::core::jobs::queue) fn removal_of_oldest(&self) -> Option<(u64, u64)> {
         let work = self.work().filter(|work| work.settings.max_age > 0)?;
         let plain_runs = self.ready().plain_runs();
-        let id = plain_runs.first_id().into_iter().chain(work.records.first_id()).min()?;
+        let id = plain_runs
+            .first_id()
+            .into_iter()
+            .chain(work.records.first_id_after(work.aged_through))
+            .min()?;
         let since =
             plain_runs.get(id).map_or_else(|| work.records.ages_from(id), |it| it.push_time())?;
         Some((since.saturating_add(u64::from(work.settings.max_age) * 1_000), id))
@@ -171,6 +176,6 @@ impl StoredQueue {
     }
 
     pub(in crate::core::jobs::queue) fn letter_from(&self, id: u64) -> Option<u64> {
-        self.work()?.indexes.dead.letter_from(id)
+        self.work()?.indexes.dead.waiting_from(id)
     }
 }

@@ -7,7 +7,7 @@ use super::scopes::{Key, Scope};
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::size::Size;
 use crate::model::codec::Writer;
-use crate::model::operation::work::{Content, Flow, Past};
+use crate::model::operation::work::{Content, Flow, ItemOptions, Past};
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(in crate::core::jobs::queue) struct Details {
@@ -24,6 +24,8 @@ pub(in crate::core::jobs::queue) struct Details {
     pub(in crate::core::jobs::queue) rank: Rank,
     /// Whether it replaces, and can be replaced by, another item with its key.
     pub(in crate::core::jobs::queue) replaces: bool,
+    /// Whether it has a key, and says for how long that is kept.
+    pub(in crate::core::jobs::queue) keeps_key: bool,
     /// Whether it was pushed with a time to live.
     pub(in crate::core::jobs::queue) has_ttl: bool,
     /// Whether it has a `max_age` of its own instead.
@@ -32,17 +34,23 @@ pub(in crate::core::jobs::queue) struct Details {
     pub(in crate::core::jobs::queue) expires: Option<u64>,
     /// Whether the calendar has reached that time. The state does not keep the calendar.
     pub(in crate::core::jobs::queue) has_expired: bool,
-    /// Whether it has died, and a later job with its key and scope has then succeeded.
+    /// Whether it is outdated: it has died, and a later job with its key has ended since.
     pub(in crate::core::jobs::queue) is_superseded: bool,
 }
 
 impl Details {
-    /// Those of a new item, and when it is due. None if it has no options.
+    /// Those of a new item, and when it is due. None if it has no options, or only `on_failure`, which needs no index.
     pub(in crate::core::jobs::queue) fn of(content: &Content) -> Option<(Self, Option<u64>)> {
         if content.is_plain() {
             return None;
         }
         let (options, push_time) = (content.options(), content.push_time());
+        if options.on_failure.is_some()
+            && options == (ItemOptions { on_failure: Some(true), ..ItemOptions::default() })
+        {
+            return None;
+        }
+        let keeps_key = options.key.is_some() && options.keep_key.or(options.key_window).is_some();
         let (due, expires) = (options.due(push_time), options.expiry(push_time));
         let rank = Rank::try_from(-options.priority.unwrap_or(0)).unwrap_or(0);
         let has_max_age = options.removal(push_time).is_some();
@@ -57,6 +65,7 @@ impl Details {
                 scope,
                 rank,
                 replaces,
+                keeps_key,
                 has_ttl,
                 has_max_age,
                 expires,

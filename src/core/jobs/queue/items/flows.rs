@@ -9,7 +9,7 @@ use crate::core::jobs::packed::{Buffer, Pack, Table};
 use crate::core::jobs::queue::bodies::Bodies;
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::size::Size;
-use crate::model::operation::work::{Children, Content, Link, Mailbox, State};
+use crate::model::operation::work::{Children, Content, Link, Mailbox};
 use crate::model::types::Stub;
 
 /// In which field of [`Children`] a child counts.
@@ -91,12 +91,16 @@ pub(super) struct Standing {
     /// For a live child that waits for no signal, time or handler.
     busy: Option<Busy>,
     has_saved: bool,
+    /// Whether it waits for children or a signal; and whether only for its key's turn.
     waits: bool,
+    is_blocked: bool,
     /// When its wait for a signal times out.
     timeout: Option<u64>,
     checkpoint: Option<Stub>,
     /// For a failure handler: what its dead job is [`listed_as`].
     handles: Option<u64>,
+    /// Whether it is a handler that workers have yet to finish.
+    is_busy_handler: bool,
     /// For one that holds up a key: what that key is [`listed_as`].
     holds_key: Option<u64>,
     is_behind_handler: bool,
@@ -110,17 +114,20 @@ impl Standing {
         let Some(flow) = record.flow() else {
             return is_behind_handler.then(|| Self { is_behind_handler, ..Self::default() });
         };
-        let fate = if record.state() == State::Dead { Fate::Dead } else { Fate::Live };
-        let waits = record.state == ItemState::Waiting;
+        let fate = if record.is_settled() { Fate::Dead } else { Fate::Live };
+        let is_blocked = record.state == ItemState::Waiting && !record.must_wait();
+        let waits = record.state == ItemState::Waiting && !is_blocked;
         let wait = record.mailbox().filter(|_| waits).and_then(Mailbox::open_wait);
         let rests =
             wait.is_some() || is_behind_handler || matches!(record.state, ItemState::NotDue { .. });
         let busy = Busy { is_fresh: record.lease == 0, has_group: record.group().is_some() };
         Some(Self {
             child: flow.parent.map(|parent| (parent, fate)),
-            busy: (flow.parent.is_some() && fate == Fate::Live && !rests).then_some(busy),
+            busy: (flow.parent.is_some() && !record.is_dead() && !rests).then_some(busy),
             has_saved: flow.saved.is_some(),
             waits,
+            is_blocked,
+            is_busy_handler: record.is_busy_handler(),
             timeout: wait.map(|wait| wait.end.unwrap_or(u64::MAX)),
             checkpoint: flow.checkpoint().and_then(Content::stub),
             handles: flow.failure.as_ref().map(|it| listed_as(&it.queue, it.id)),
@@ -143,8 +150,11 @@ pub(in crate::core::jobs::queue) struct Flows {
     /// The ids of the jobs that have saved, and of those that wait for their children or a signal.
     pub(in crate::core::jobs::queue) saved: Table<u64>,
     pub(in crate::core::jobs::queue) waiting: Table<u64>,
+    /// Those that wait only for their keys' turns.
+    pub(in crate::core::jobs::queue) blocked: Table<u64>,
+    pub(in crate::core::jobs::queue) busy_handlers: u32,
     /// The failure handlers, by their dead jobs. Their own ids are inverted, so that the newest comes first.
-    pub(super) handlers: Table<(u64, u64)>,
+    pub(in crate::core::jobs::queue) handlers: Table<(u64, u64)>,
     /// The same for those that hold up a key, by that.
     pub(super) key_handlers: Table<(u64, u64)>,
     /// How many retried jobs wait for a handler.
@@ -181,6 +191,9 @@ impl Flows {
         }
         shift_entry(&mut self.saved, [before, after].map(|it| it.has_saved.then_some(id)), &());
         shift_entry(&mut self.waiting, [before, after].map(|it| it.waits.then_some(id)), &());
+        shift_entry(&mut self.blocked, both.map(|it| it.is_blocked.then_some(id)), &());
+        self.busy_handlers += u32::from(after.is_busy_handler);
+        self.busy_handlers -= u32::from(before.is_busy_handler);
         self.freed.extend(before.checkpoint.filter(|stub| after.checkpoint != Some(*stub)));
         if before.has_saved && !after.has_saved {
             self.results.abandon(id);
@@ -219,6 +232,8 @@ impl Flows {
         assert_eq!(self.busy, fresh.busy, "the busy children are counted");
         assert!(self.saved == fresh.saved, "each job that has saved is listed");
         assert!(self.waiting == fresh.waiting, "each waiting job is listed");
+        assert!(self.blocked == fresh.blocked, "each blocked job is listed");
+        assert_eq!(self.busy_handlers, fresh.busy_handlers, "the busy handlers are counted");
         assert!(
             self.key_handlers == fresh.key_handlers,
             "each handler is listed by the key that it holds up"
@@ -266,6 +281,7 @@ impl StoredQueue {
         if flows.children.is_empty()
             && flows.saved.is_empty()
             && flows.results.is_empty()
+            && flows.blocked.is_empty()
             && !has_handlers
         {
             work.flows = None;

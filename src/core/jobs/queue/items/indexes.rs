@@ -1,9 +1,9 @@
 //! The indexes of a queue's records. They follow from the records: [`Indexes::shift`] is told of every move.
 
-use super::dead::Dead;
+use super::dead::{Dead, Listing, Prospect};
 use super::groups::{Groups, Role};
 use super::item_record::{ItemRecord, ItemState};
-use super::keys::{Hold, Keys};
+use super::keys::{Hold, KeyRole, Keys};
 use super::ready_list::{NO_PLACE, Place, ReadyList, is_begun};
 use super::scopes::Key;
 use crate::core::jobs::packed::{Pack, Table};
@@ -43,13 +43,16 @@ pub(in crate::core::jobs::queue) struct Position {
     place: Place,
     /// Only while that is still to come.
     expires: Option<u64>,
-    /// When its own `max_age` removes it. None while it is leased, or owes its failure handler.
+    /// When its own `max_age` removes it. None while it is leased, owes its failure handler, or is being removed.
     removal: Option<u64>,
     /// Its last lease.
     lease: u64,
     has_notes: bool,
     still_runs: bool,
-    hold: Hold,
+    owes_handler: bool,
+    prospect: Prospect,
+    /// None without a key.
+    key: Option<(Hold, KeyRole)>,
 }
 
 impl Position {
@@ -57,7 +60,14 @@ impl Position {
         let is_over = record.has_expired() || matches!(record.state, ItemState::Dead { .. });
         let expires = record.details.as_ref().and_then(|it| it.expires).filter(|_| !is_over);
         let ItemRecord { state, place, lease, .. } = *record;
-        let stays = matches!(state, ItemState::Leased { .. }) || record.owes_handler();
+        let (life, owes_handler) = (record.life(), record.owes_handler());
+        let prospect = match (life.leaves, life.retry) {
+            (Some(_), _) => Prospect::Leaves,
+            (None, Some(_)) => Prospect::Returns,
+            (None, None) => Prospect::Stays,
+        };
+        let stays =
+            matches!(state, ItemState::Leased { .. }) || owes_handler || life.leaves.is_some();
         let removal = if stays { None } else { record.removal() };
         Self {
             state,
@@ -67,7 +77,9 @@ impl Position {
             lease,
             has_notes: record.has_notes(),
             still_runs: record.still_runs(),
-            hold: Hold::of(record),
+            owes_handler,
+            prospect,
+            key: record.key().map(|_| (Hold::of(record), KeyRole::of(record))),
         }
     }
 
@@ -86,6 +98,10 @@ impl Position {
             | ItemState::Waiting
             | ItemState::Dead { .. } => Role::Idle,
         }
+    }
+
+    pub(in crate::core::jobs::queue) fn key_role(self) -> Option<KeyRole> {
+        self.key.map(|(_, role)| role)
     }
 
     fn noted(self) -> Option<u64> {
@@ -120,24 +136,29 @@ impl Indexes {
                 self.leased.remove(&(until, id));
             }
             Some((ItemState::Delayed { until }, _)) => drop(self.delayed.remove(&(until, id))),
-            Some((ItemState::Dead { since, .. }, _)) => drop(self.dead.remove(since, id)),
+            Some((ItemState::Dead { since, .. }, _)) => self.dead.remove(since, id),
             _ => {}
+        }
+        if let Some(source) = record.source().filter(|_| before.is_some() != after.is_some()) {
+            self.dead.shift_letter(source.id, id, positions.map(|it| it.is_some()));
         }
         if record.has_options() {
             self.of_options.get_or_insert_default().shift(id, record, positions);
             self.tidy();
         }
-        match after.map(|after| (after.state, after.place)) {
-            Some((ItemState::Ready { .. }, place)) if is_in_line => {
-                ready.enter(record.rank(), place, id)
-            }
-            Some((ItemState::Leased { until, .. }, place)) => {
+        let Some(Position { state, place, prospect, owes_handler, .. }) = after else {
+            return true;
+        };
+        match state {
+            ItemState::Ready { .. } if is_in_line => ready.enter(record.rank(), place, id),
+            ItemState::Leased { until, .. } => {
                 *self.leases_beside(place) += u64::from(is_in_line);
                 self.leased.insert((until, id))
             }
-            Some((ItemState::Delayed { until }, _)) => self.delayed.insert(&(until, id), &()),
-            Some((ItemState::Dead { since, waits, stop }, _)) => {
-                self.dead.insert(since, id, [waits, stop.is_some()])
+            ItemState::Delayed { until } => self.delayed.insert(&(until, id), &()),
+            ItemState::Dead { since: tick, waits, stop } => {
+                let is_stopping = stop.is_some();
+                self.dead.insert(id, Listing { tick, prospect, waits, owes_handler, is_stopping })
             }
             _ => true,
         }
@@ -160,17 +181,19 @@ impl Indexes {
         self.of_options.as_ref().map(|of_options| &of_options.keys)
     }
 
-    /// Forgets the oldest kept key. False if there is none.
-    pub(in crate::core::jobs::queue) fn forget_key(&mut self) -> bool {
-        let had_one =
-            self.of_options.as_mut().is_some_and(|of_options| of_options.keys.forget_oldest());
+    /// Forgets the first kept key from this tick on. False if there is none.
+    pub(in crate::core::jobs::queue) fn forget_key(&mut self, tick: u64) -> bool {
+        let had_one = self
+            .of_options
+            .as_mut()
+            .is_some_and(|of_options| of_options.keys.kept.forget_from(tick));
         self.tidy();
         had_one
     }
 
     /// Forgets a kept key. Gives in how many scopes it was kept.
     pub(in crate::core::jobs::queue) fn free_key(&mut self, key: &Key) -> usize {
-        let count = self.of_options.as_mut().map_or(0, |it| it.keys.free(key));
+        let count = self.of_options.as_mut().map_or(0, |it| it.keys.kept.free(key));
         self.tidy();
         count
     }
@@ -195,7 +218,7 @@ impl Indexes {
     pub(super) fn tidy(&mut self) {
         self.of_options.take_if(|of_options| {
             of_options.items == 0
-                && of_options.keys.oldest_tick().is_none()
+                && of_options.keys.kept.is_empty()
                 && !of_options.groups.has_rows()
         });
     }
@@ -216,7 +239,7 @@ impl OptionIndexes {
             self.groups.shift(group, (record.rank(), id), roles, is_served);
         }
         if let Some(key) = record.scoped_key() {
-            self.keys.shift(&key, id, positions.map(|it| Some(it?.hold)));
+            self.keys.shift(&key, id, positions.map(|it| it?.key));
             if let Some(source) = record.source().filter(|_| record.replaces())
                 && before.is_some() != after.is_some()
             {

@@ -55,13 +55,22 @@ impl StoredQueue {
 
 impl ItemRecord {
     fn check_invariants(&self) {
+        let life = self.life();
+        let has_ended = life.is_unsettled || life.leaves.is_some() || life.retry.is_some();
+        assert!(self.is_dead() || !has_ended, "only a dead job is unsettled, leaves or returns");
+        assert!(
+            !life.is_blocked || self.is_dead() || self.state == ItemState::Waiting,
+            "a blocked job waits"
+        );
         match self.state {
             ItemState::Ready { claimed } => {
                 assert!(!self.must_wait(), "a ready job waits for no child and no signal");
                 assert!(!claimed || self.lease > 0, "a claimed item was handed out");
             }
             ItemState::Leased { .. } => assert!(self.lease > 0, "a leased item has a lease"),
-            ItemState::Waiting => assert!(self.must_wait(), "a waiting job has a cause"),
+            ItemState::Waiting => {
+                assert!(self.must_wait() || life.is_blocked, "a waiting job has a cause")
+            }
             ItemState::NotDue { .. } => assert!(self.has_options(), "a due time is an option"),
             ItemState::Dead { stop: Some(_), .. } => {
                 assert!(self.lease > 0, "a stopping job was handed out")

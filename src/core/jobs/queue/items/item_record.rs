@@ -13,7 +13,7 @@ use crate::core::jobs::queue::size::Size;
 use crate::model::operation::Name;
 use crate::model::operation::work::filter::Cause;
 use crate::model::operation::work::{
-    Children, Failure, Flow, Item, Link, Mailbox, Past, Saved, Source, State,
+    Children, Failure, Flow, Item, Life, Link, Mailbox, Past, Saved, Source, State,
 };
 
 /// An item that was handed out, or has options.
@@ -48,10 +48,10 @@ pub(in crate::core::jobs::queue) enum ItemState {
     Delayed { until: u64 },
     /// It joins the line when the calendar shows this.
     NotDue { due: u64 },
-    /// It joins the line once enough of its children have ended, and its wait for a signal is over.
+    /// It joins the line once enough of its children have ended, its wait for a signal is over, and no job blocks it.
     Waiting,
     /// It stays until it is retried or removed. `since` is the tick at which it died, or 0 if its queue then kept dead items
-    /// for ever. If it `waits`, it gets its handler and moves to the dead queue once there is memory, and its group allows that.
+    /// for ever. If it `waits`, each tick tries to store its handler, or else to move it to the dead queue.
     ///
     /// It has a `stop` if it was cancelled, and can still run. `since` is then always its tick.
     Dead { since: u64, waits: bool, stop: Option<Stop> },
@@ -78,8 +78,9 @@ impl Stop {
 }
 
 impl ItemState {
-    pub(in crate::core::jobs::queue) fn for_callers(self) -> State {
+    pub(in crate::core::jobs::queue) fn for_callers(self, life: &Life) -> State {
         match self {
+            Self::Dead { .. } if life.retry.is_some() => State::Delayed,
             Self::Ready { .. } => State::Ready,
             Self::Leased { .. } => State::Leased,
             Self::Delayed { .. } | Self::NotDue { .. } | Self::Waiting => State::Delayed,
@@ -107,11 +108,7 @@ impl ItemRecord {
 
     /// What it counts for towards `max_bytes` if it is dead, or waits for a handler; otherwise 0.
     pub(super) fn dead_payload(&self) -> u64 {
-        if self.state() == State::Dead || self.behind_handler().is_some() {
-            self.size().payload
-        } else {
-            0
-        }
+        if self.is_dead() || self.behind_handler().is_some() { self.size().payload } else { 0 }
     }
 
     /// What it counted for when it was pushed, or moved here.
@@ -148,7 +145,7 @@ impl ItemRecord {
         self.saved().map_or_else(|| self.prepaid_size(), Size::of_saved)
     }
 
-    /// What a child has paid ahead.
+    /// What a child or a handler has paid ahead.
     pub(in crate::core::jobs::queue) fn prepaid_size(&self) -> Size {
         if self.flow().is_some_and(|it| it.is_prepaid) { Size::PREPAID } else { Size::default() }
     }
@@ -252,11 +249,33 @@ impl ItemRecord {
     /// It no longer owes a handler.
     pub(in crate::core::jobs::queue) fn clear_debt(&mut self) {
         if self.owes_handler() {
-            self.change_details(|details| {
-                details.flow.iter_mut().for_each(|flow| flow.owes_handler = false);
-                details.flow.take_if(|flow| **flow == Flow::default());
-            });
+            self.change_flow(|flow| flow.owes_handler = false);
         }
+    }
+
+    #[inline]
+    pub(in crate::core::jobs::queue) fn life(&self) -> &Life {
+        self.flow().and_then(|flow| flow.life.as_deref()).unwrap_or(&Life::NONE)
+    }
+
+    pub(in crate::core::jobs::queue) fn change_life(&mut self, change: impl FnOnce(&mut Life)) {
+        let mut life = *self.life();
+        change(&mut life);
+        if life != *self.life() {
+            self.change_flow(|flow| flow.life = (life != Life::NONE).then(|| Box::new(life)));
+        }
+    }
+
+    fn change_flow(&mut self, change: impl FnOnce(&mut Flow)) {
+        self.change_details(|details| {
+            change(details.flow.get_or_insert_default());
+            details.flow.take_if(|flow| **flow == Flow::default());
+        });
+    }
+
+    /// Unlike [`Self::state`], this also holds while its retry waits.
+    pub(in crate::core::jobs::queue) fn is_dead(&self) -> bool {
+        matches!(self.state, ItemState::Dead { .. })
     }
 
     /// The place that it takes when it is stored with this id, and is ready.
@@ -295,9 +314,14 @@ impl ItemRecord {
 
     /// Why it died, if it is dead or a dead letter. A worker's error never counts as a cancellation, whatever it says.
     pub(in crate::core::jobs::queue) fn cause(&self) -> Option<Cause> {
+        self.death().filter(|_| self.life().retry.is_none())
+    }
+
+    /// The same, also while its retry waits.
+    pub(in crate::core::jobs::queue) fn death(&self) -> Option<Cause> {
         match self.error {
             Error::Outdated(_) => Some(Cause::Cancelled),
-            _ if self.state() != State::Dead => self.source().map(|_| Cause::Failed),
+            _ if !self.is_dead() => self.source().map(|_| Cause::Failed),
             Error::Cancelled | Error::CancelledAfter(_) => Some(Cause::Cancelled),
             Error::Expired | Error::ExpiredAfterLease | Error::ExpiredAfter(_) => {
                 Some(Cause::Expired)
@@ -432,11 +456,14 @@ impl ItemRecord {
             worker: self.worker().cloned(),
             past: self.details.as_ref().and_then(|details| details.past.clone()),
             flow,
+            waits_for: 0,
+            is_outdated: self.is_superseded(),
+            dead_checkpoint: None,
         }
     }
 
     pub(in crate::core::jobs::queue) fn state(&self) -> State {
-        self.state.for_callers()
+        self.state.for_callers(self.life())
     }
 }
 

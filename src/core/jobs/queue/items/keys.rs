@@ -1,37 +1,26 @@
-//! The keys of a queue: which items have them, and which are kept after their acks or pushes.
+//! The keys of a queue: which items have them, and in which role. The entries of one key stand together, as its row.
 
 use std::sync::Arc;
 
 use super::item_record::{ItemRecord, ItemState};
+use super::kept_keys::KeptKeys;
 use super::scopes::{Key, Scope};
 use crate::core::jobs::packed::{Buffer, Pack, Table};
-use crate::core::jobs::queue::digest::Digest;
-use crate::core::jobs::queue::size::Size;
-use crate::model::operation::work::limits::MAX_TOUCHED;
 
-/// Of how many scopes a push without one sees the kept key.
-const MOST_SCOPES: usize = 16;
-
-/// A key that is kept.
-#[derive(Clone, Debug)]
-pub(in crate::core::jobs::queue) struct Kept {
-    pub(in crate::core::jobs::queue) key: Key,
-    /// From which tick on.
-    pub(in crate::core::jobs::queue) tick: u64,
-    /// That of the item whose push it was, or 0 after an ack.
-    pub(in crate::core::jobs::queue) id: u64,
-    /// Whether that item had `replace`. False before level 5.
-    pub(in crate::core::jobs::queue) replaces: bool,
-}
-
-/// A [`Hold`] as a byte, and a scope. Without a scope it takes only that byte.
+/// A [`Hold`] and a [`KeyRole`] as a byte, and a scope. Without a scope it takes only that byte.
 #[derive(Clone, Debug)]
 struct Class(u8, Scope);
 
 pub(in crate::core::jobs::queue) const HOLDS: [Hold; 3] = [Hold::Waits, Hold::Runs, Hold::Dead];
-/// In place of a hold, for the further entry of a debounced dead letter.
-const LETTER: u8 = 3;
-const HAS_SCOPE: u8 = 4;
+pub(in crate::core::jobs::queue) const ROLES: [KeyRole; 5] =
+    [KeyRole::Idle, KeyRole::Blocked, KeyRole::Turn, KeyRole::Outdated, KeyRole::Aside];
+/// In place of a class, for the further entry of a debounced dead letter.
+const LETTER: u8 = 15;
+const HAS_SCOPE: u8 = 16;
+
+fn class_of(hold: Hold, role: KeyRole) -> u8 {
+    5 * hold as u8 + role as u8
+}
 
 /// The entry fits into what a letter pays for its move, because it leaves out the key's text.
 fn letter_prefix(source: &str, key: &str) -> (Arc<str>, Class) {
@@ -66,43 +55,63 @@ pub(in crate::core::jobs::queue) enum Hold {
     Dead,
 }
 
+/// What an item has to do with its key's turn.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(in crate::core::jobs::queue) enum KeyRole {
+    /// It has not asked for the turn, or is settled.
+    Idle,
+    Blocked,
+    Turn,
+    /// It is dead or a letter, and a later job has ended since.
+    Outdated,
+    /// It is a child, or a firing that has ended. No other job outdates it.
+    Aside,
+}
+
 impl Hold {
     pub(super) fn of(record: &ItemRecord) -> Self {
+        let life = record.life();
         match record.state {
+            // A send must not count on a retry, which can still fail to happen.
+            ItemState::Dead { .. } if life.retry.is_some() => Self::Runs,
             ItemState::Dead { .. } => Self::Dead,
-            ItemState::Leased { .. } | ItemState::Ready { claimed: true } | ItemState::Waiting => {
-                Self::Runs
-            }
+            ItemState::Leased { .. } | ItemState::Ready { claimed: true } => Self::Runs,
+            ItemState::Waiting if !life.is_blocked || record.must_wait() => Self::Runs,
             _ if record.resumes() => Self::Runs,
-            ItemState::Ready { claimed: false }
-            | ItemState::Delayed { .. }
-            | ItemState::NotDue { .. } => Self::Waits,
+            _ => Self::Waits,
         }
     }
 }
 
-/// A function that takes a [`Key`] sees the items and the kept keys whose scopes meet that of the key.
+impl KeyRole {
+    pub(in crate::core::jobs::queue) fn of(record: &ItemRecord) -> Self {
+        let (life, has_ended) = (record.life(), record.is_dead() || record.source().is_some());
+        match () {
+            () if record.parent().is_some() => Self::Aside,
+            () if life.is_blocked => Self::Blocked,
+            () if life.has_turn || !has_ended && record.lease > 0 => Self::Turn,
+            () if record.is_superseded() => Self::Outdated,
+            () if life.is_firing && has_ended => Self::Aside,
+            () => Self::Idle,
+        }
+    }
+}
+
+/// A function that takes a [`Key`] sees the items whose scopes meet that of the key.
 #[derive(Clone, Debug, Default)]
 pub(in crate::core::jobs::queue) struct Keys {
     /// By key, class and id.
     items: Table<((Arc<str>, Class), u64)>,
-    /// How many items have a scope.
-    scoped: u64,
-    /// The tick from which each key is kept, and the inverse with the rest of [`Kept`].
-    kept: Table<(Arc<str>, Scope), u64>,
-    kept_by_tick: Table<(u64, Key), (u64, bool)>,
-    kept_size: Size,
+    /// How many items each class has, and how many items have no scope, or one. No search goes where nothing is.
+    counts: [u32; LETTER as usize],
+    by_scope: [u32; 2],
+    pub(in crate::core::jobs::queue) kept: KeptKeys,
 }
 
 impl Keys {
-    /// Whether a new item with this key is skipped, in a queue that `keeps` keys or not.
-    pub(in crate::core::jobs::queue) fn is_taken(&self, key: &Key, keeps: bool) -> bool {
-        self.holder(key, keeps).is_some() || keeps && !self.kept_for(key).is_empty()
-    }
-
-    /// The id of the newest item that makes [`Self::is_taken`] true. One that waits comes before one that runs.
-    pub(in crate::core::jobs::queue) fn holder(&self, key: &Key, keeps: bool) -> Option<u64> {
-        self.last(key, Hold::Waits).or_else(|| keeps.then(|| self.last(key, Hold::Runs))?)
+    /// The id of the newest live item with this key. One that waits comes before one that runs.
+    pub(in crate::core::jobs::queue) fn holder(&self, key: &Key) -> Option<u64> {
+        self.last(key, Hold::Waits).or_else(|| self.last(key, Hold::Runs))
     }
 
     /// The id of the newest item with this key for each way to hold it.
@@ -116,47 +125,151 @@ impl Keys {
         key: &Key,
         hold: Hold,
     ) -> impl Iterator<Item = u64> + use<'_> {
-        let key = key.clone();
-        std::iter::successors(self.last(&key, hold), move |end| self.last_below(&key, hold, *end))
+        self.newest_in(key, hold, &ROLES)
     }
 
-    /// The first of those.
-    pub(super) fn last(&self, key: &Key, hold: Hold) -> Option<u64> {
-        self.last_below(key, hold, u64::MAX)
+    /// Those of them with these roles.
+    pub(in crate::core::jobs::queue) fn newest_in(
+        &self,
+        key: &Key,
+        hold: Hold,
+        roles: &'static [KeyRole],
+    ) -> impl Iterator<Item = u64> + use<'_> {
+        let (key, mut end) = (key.clone(), u64::MAX);
+        std::iter::from_fn(move || {
+            self.last_below(&key, (hold, roles), end).inspect(|id| end = *id)
+        })
     }
 
-    fn last_below(&self, key: &Key, hold: Hold, end: u64) -> Option<u64> {
-        let lasts = self.prefixes(key, hold).filter_map(|it| self.items.last_under(&it, &end));
+    /// The first of [`Self::newest_first`].
+    pub(in crate::core::jobs::queue) fn last(&self, key: &Key, hold: Hold) -> Option<u64> {
+        self.last_in(key, hold, &ROLES)
+    }
+
+    pub(in crate::core::jobs::queue) fn last_in(
+        &self,
+        key: &Key,
+        hold: Hold,
+        roles: &[KeyRole],
+    ) -> Option<u64> {
+        self.last_below(key, (hold, roles), u64::MAX)
+    }
+
+    fn last_below(&self, key: &Key, (hold, roles): (Hold, &[KeyRole]), end: u64) -> Option<u64> {
+        let lasts =
+            self.prefixes(key, hold, roles).filter_map(|it| self.items.last_under(&it, &end));
         lasts.map(|(id, ())| id).max()
     }
 
-    /// The ids of all items with this key.
+    /// The first two ids for each of these roles. One of them can be a version that is about to end.
+    pub(super) fn oldest_in<'a>(
+        &'a self,
+        key: &'a Key,
+        hold: Hold,
+        roles: &'a [KeyRole],
+    ) -> impl Iterator<Item = u64> {
+        self.prefixes(key, hold, roles)
+            .flat_map(|it| self.items.under(&it).take(2))
+            .map(|(id, ())| id)
+    }
+
+    /// The ids of all items with this key: by how they hold it, those without a scope first, and then rising.
     pub(in crate::core::jobs::queue) fn ids(&self, key: &Key) -> impl Iterator<Item = u64> {
-        let prefixes = HOLDS.into_iter().flat_map(move |hold| self.prefixes(key, hold));
-        prefixes.flat_map(|it| self.items.under(&it)).map(|(id, ())| id)
+        let places =
+            HOLDS.into_iter().flat_map(move |hold| self.scopes(key).map(move |it| (hold, it)));
+        places.flat_map(move |(hold, scope)| {
+            let of_role = |role| {
+                self.items
+                    .under(&(Arc::clone(&key.name), Class(class_of(hold, role), scope)))
+                    .peekable()
+            };
+            let mut all = ROLES.map(of_role);
+            std::iter::from_fn(move || {
+                let firsts = all.iter_mut().filter_map(|ids| Some((ids.peek()?.0, ids)));
+                Some(firsts.min_by_key(|(id, _)| *id)?.1.next()?.0)
+            })
+        })
+    }
+
+    /// Whether any item has this role, with any key.
+    pub(in crate::core::jobs::queue) fn has_any(&self, role: KeyRole) -> bool {
+        HOLDS.into_iter().any(|hold| self.has(class_of(hold, role)))
+    }
+
+    /// The id of a job that has the turn of this key.
+    pub(in crate::core::jobs::queue) fn turn_of(&self, key: &Key) -> Option<u64> {
+        HOLDS.into_iter().find_map(|hold| self.last_in(key, hold, &[KeyRole::Turn]))
+    }
+
+    /// The oldest blocked job with this key for each hold and each scope. A job without a scope holds up those of all scopes.
+    pub(super) fn first_blocked(&self, name: &Arc<str>) -> impl Iterator<Item = u64> {
+        let classes = HOLDS.into_iter().map(|hold| class_of(hold, KeyRole::Blocked));
+        classes.filter(|class| self.has(*class)).flat_map(move |class| {
+            let from = move |scope: Scope| {
+                let start = ((Arc::clone(name), Class(class, scope)), 0);
+                let (((its, Class(byte, scope)), id), ()) = self.items.iter_from(&start).next()?;
+                (its == *name && byte == class).then_some((scope, id))
+            };
+            let unscoped = from(Scope::NONE).filter(|(scope, _)| *scope == Scope::NONE);
+            let scoped = std::iter::successors(from(Scope::FIRST), move |(it, _)| from(it.next()?));
+            unscoped.into_iter().chain(scoped).map(|(_, id)| id)
+        })
+    }
+
+    fn has(&self, class: u8) -> bool {
+        self.counts.get(usize::from(class)).is_some_and(|count| *count > 0)
+    }
+
+    /// Under which scopes those items stand that share this key.
+    fn scopes(&self, key: &Key) -> impl Iterator<Item = Scope> + use<> {
+        let scoped = if key.scope == Scope::NONE { Scope::ANY } else { key.scope };
+        [Scope::NONE, scoped]
+            .into_iter()
+            .zip(self.by_scope)
+            .filter(|(_, count)| *count > 0)
+            .map(|(it, _)| it)
     }
 
     /// Where those items stand that hold this key in this way.
-    fn prefixes(&self, key: &Key, hold: Hold) -> impl Iterator<Item = (Arc<str>, Class)> {
-        let scoped = if key.scope == Scope::NONE { Scope::ANY } else { key.scope };
-        let scopes = [Scope::NONE, scoped].into_iter().take(1 + usize::from(self.scoped > 0));
-        scopes.map(move |scope| (Arc::clone(&key.name), Class(hold as u8, scope)))
+    fn prefixes<'a>(
+        &'a self,
+        key: &'a Key,
+        hold: Hold,
+        roles: &'a [KeyRole],
+    ) -> impl Iterator<Item = (Arc<str>, Class)> {
+        let classes =
+            roles.iter().map(move |role| class_of(hold, *role)).filter(|it| self.has(*it));
+        classes.flat_map(move |class| {
+            self.scopes(key).map(move |it| (Arc::clone(&key.name), Class(class, it)))
+        })
     }
 
     /// An item moves; None is outside the queue.
-    pub(super) fn shift(&mut self, key: &Key, id: u64, holds @ [before, after]: [Option<Hold>; 2]) {
+    pub(super) fn shift(&mut self, key: &Key, id: u64, places: [Option<(Hold, KeyRole)>; 2]) {
+        let classes @ [before, after] =
+            places.map(|it| it.map(|(hold, role)| class_of(hold, role)));
         if before == after {
             return;
         }
         let mut shift = |scope| {
-            let entry = |hold| ((Arc::clone(&key.name), Class(hold as u8, scope)), id);
-            self.items.shift(&holds.map(|it| it.map(entry)), &());
+            let entry = |class| ((Arc::clone(&key.name), Class(class, scope)), id);
+            self.items.shift(&classes.map(|it| it.map(entry)), &());
         };
         shift(key.scope);
         if key.scope != Scope::NONE {
             shift(Scope::ANY);
-            self.scoped = self.scoped + u64::from(after.is_some()) - u64::from(before.is_some());
         }
+        let [unscoped, scoped] = &mut self.by_scope;
+        let count = if key.scope == Scope::NONE { unscoped } else { scoped };
+        *count = *count + u32::from(after.is_some()) - u32::from(before.is_some());
+        before
+            .and_then(|it| self.counts.get_mut(usize::from(it)))
+            .into_iter()
+            .for_each(|it| *it -= 1);
+        after
+            .and_then(|it| self.counts.get_mut(usize::from(it)))
+            .into_iter()
+            .for_each(|it| *it += 1);
     }
 
     /// A debounced dead letter comes or goes. It also stands under its source, or the letters of other queues would hide it.
@@ -175,105 +288,14 @@ impl Keys {
         std::iter::successors(below(&u64::MAX), below)
     }
 
-    /// It takes the place of a kept key with the very same scope.
-    pub(in crate::core::jobs::queue) fn keep(&mut self, Kept { key, tick, id, replaces }: Kept) {
-        self.forget(&key);
-        self.kept_size += key.kept_size(id > 0);
-        self.kept.insert(&(Arc::clone(&key.name), key.scope), &tick);
-        self.kept_by_tick.insert(&(tick, key), &(id, replaces));
-    }
-
-    /// All kept keys, the oldest first.
-    pub(in crate::core::jobs::queue) fn kept(&self) -> impl Iterator<Item = Kept> {
-        self.kept_by_tick.iter().map(|((tick, key), (id, replaces))| Kept {
-            key,
-            tick,
-            id,
-            replaces,
-        })
-    }
-
-    /// Those that a push with this key meets.
-    pub(in crate::core::jobs::queue) fn kept_for(&self, key: &Key) -> Vec<Kept> {
-        let with = |scope| self.kept_as(Key { name: Arc::clone(&key.name), scope });
-        match key.scope {
-            Scope::NONE => self
-                .kept
-                .under(&key.name)
-                .take(MOST_SCOPES)
-                .filter_map(|(it, _)| with(it))
-                .collect(),
-            own => [Scope::NONE, own].into_iter().filter_map(with).collect(),
-        }
-    }
-
-    /// The one with this very scope.
-    fn kept_as(&self, key: Key) -> Option<Kept> {
-        let tick = self.kept.get(&(Arc::clone(&key.name), key.scope))?;
-        let (id, replaces) = self.kept_by_tick.get(&(tick, key.clone()))?;
-        Some(Kept { key, tick, id, replaces })
-    }
-
-    /// The first of their ticks.
-    pub(in crate::core::jobs::queue) fn oldest_tick(&self) -> Option<u64> {
-        self.kept_by_tick.first_prefix()
-    }
-
-    /// What the kept keys count for.
-    pub(in crate::core::jobs::queue) fn kept_size(&self) -> Size {
-        self.kept_size
-    }
-
-    /// Forgets the oldest kept key. False if there is none.
-    pub(in crate::core::jobs::queue) fn forget_oldest(&mut self) -> bool {
-        self.kept_by_tick.first().is_some_and(|((_, key), _)| self.forget(&key))
-    }
-
-    /// Forgets a kept key in up to [`MAX_TOUCHED`] scopes that meet its own. Gives in how many.
-    pub(in crate::core::jobs::queue) fn free(&mut self, Key { name, scope }: &Key) -> usize {
-        let scopes = match *scope {
-            Scope::NONE => self.kept.under(name).take(MAX_TOUCHED).map(|(it, _)| it).collect(),
-            own => vec![Scope::NONE, own],
-        };
-        let keys = scopes.into_iter().map(|scope| Key { name: Arc::clone(name), scope });
-        keys.filter(|key| self.forget(key)).count()
-    }
-
-    fn forget(&mut self, key: &Key) -> bool {
-        let Some(Kept { key, tick, id, .. }) = self.kept_as(key.clone()) else { return false };
-        self.kept_size -= key.kept_size(id > 0);
-        self.kept.remove(&(Arc::clone(&key.name), key.scope))
-            && self.kept_by_tick.remove(&(tick, key))
-    }
-
     /// The invariants: `fresh` was built from the records alone, so it keeps no key.
     pub(super) fn check_against(&self, fresh: &Self) {
         assert!(
             self.items == fresh.items,
             "each item is listed by its key, and by how it holds it"
         );
-        assert_eq!(self.scoped, fresh.scoped, "the items with a scope are counted");
-        let is_by_name =
-            |Kept { key, tick, .. }| self.kept.get(&(key.name, key.scope)) == Some(tick);
-        assert!(
-            self.kept.len() == self.kept_by_tick.len() && self.kept().all(is_by_name),
-            "each kept key is listed once by its name, and once by its tick"
-        );
-        let size: Size = self.kept().map(|it| it.key.kept_size(it.id > 0)).sum();
-        assert_eq!(self.kept_size, size, "the size of the kept keys is counted");
-    }
-
-    /// Adds what the records do not have.
-    pub(in crate::core::jobs::queue) fn add_to(&self, digest: &mut Digest) {
-        for Kept { key, tick, id, replaces } in self.kept() {
-            digest.add(tick);
-            digest.add_bytes(key.name.as_bytes());
-            if id > 0 {
-                digest.add(id);
-            }
-            if replaces || key.scope != Scope::NONE {
-                [replaces.into(), key.scope.number()].into_iter().for_each(|word| digest.add(word));
-            }
-        }
+        let counts = |it: &Self| (it.counts, it.by_scope);
+        assert_eq!(counts(self), counts(fresh), "the items with keys are counted");
+        self.kept.check();
     }
 }

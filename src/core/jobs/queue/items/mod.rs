@@ -11,14 +11,14 @@
 //!   work_state        only while workers use the queue: its settings, and all that follows
 //!     record_table    the records, by id
 //!       item_record   one item: its value, state, lease, attempts, error and details
-//!     indexes         the records by what ends next, with those for options: groups, keys, dead
+//!     indexes         the records by what ends next, with those for options: groups, keys, kept_keys, dead
 //!     flows           its children and waiting jobs, and their results; waits has how those wake
 //!     slots           its rate, with burst; group_rate has that of its groups, and rate that of release 0.3.0
 //! ```
 //!
 //! The other files answer one question about a queue each: `order` which item is next, `deadlines` what ends next, `search`
 //! where an item is, `key_holders` who has a key, `attempts` how many an item gets. `actions` has what operators do to one item.
-//! `stops`, `succession` and `retries` keep jobs from overlapping a cancelled job, a flow and a failure handler.
+//! `life` has what the life cycle does to one record, and `frozen` what that of release 0.6.0 did.
 //! `invariants` says what holds between two operations.
 
 mod actions;
@@ -29,15 +29,18 @@ pub(super) mod deadlines;
 pub(super) mod details;
 pub(super) mod error;
 pub(super) mod flows;
+mod frozen;
 mod group_rate;
 pub(super) mod group_slots;
 pub(super) mod groups;
 pub(super) mod indexes;
 mod invariants;
 pub(super) mod item_record;
+pub(super) mod kept_keys;
 mod key_holders;
 pub(super) mod keys;
 pub(super) mod leases;
+pub(super) mod life;
 pub(super) mod order;
 pub(super) mod plain_runs;
 pub(super) mod rate;
@@ -45,13 +48,10 @@ pub(super) mod rate_limit;
 pub(super) mod ready_list;
 pub(super) mod record_table;
 mod results;
-mod retries;
 pub(super) mod scopes;
 pub(super) mod search;
 pub(super) mod slots;
 pub(super) mod stall;
-mod stops;
-mod succession;
 pub(super) mod tasks;
 pub(super) mod value;
 mod waits;
@@ -66,7 +66,7 @@ use self::flows::Fate;
 use self::groups::{Groups, Role};
 use self::indexes::Position;
 use self::item_record::{ItemRecord, ItemState, end_of, short};
-use self::keys::Kept;
+use self::kept_keys::Kept;
 use self::leases::Leases;
 use self::rate_limit::Rate;
 use self::ready_list::{NO_PLACE, ReadyList};
@@ -94,6 +94,13 @@ pub(in crate::core::jobs::queue) struct Now {
     pub(in crate::core::jobs::queue) level: Level,
     /// Whether this is a test server, in which a retry delay has no jitter.
     pub(in crate::core::jobs::queue) is_test: bool,
+}
+
+impl Now {
+    /// Whether the life cycle of release 0.6.0 holds: in an old log, and until the upgrade from that release has finished.
+    pub(in crate::core::jobs::queue) fn is_frozen(self) -> bool {
+        self.level < Level::V0_7
+    }
 }
 
 /// A queue.
@@ -248,7 +255,7 @@ impl StoredQueue {
         };
         if settings.keeps_acked_keys()
             || group_rate.is_some()
-            || indexes.keys().is_some_and(|it| it.oldest_tick().is_some())
+            || indexes.keys().is_some_and(|it| !it.kept.is_empty())
         {
             return Size::default();
         }
@@ -294,7 +301,8 @@ impl StoredQueue {
     pub(in crate::core::jobs::queue) fn counts(&self) -> [u64; 4] {
         let ready = self.ready.len();
         self.work().map_or([ready, 0, 0, 0], |WorkState { indexes, flows, .. }| {
-            let waiting = flows.as_ref().map_or(0, |flows| flows.waiting.len());
+            let waiting = flows.as_ref().map_or(0, |it| it.waiting.len() + it.blocked.len())
+                + indexes.dead.returning().map_or(0, |it| it.len());
             let of_options = indexes.of_options.as_ref();
             let (grouped, not_due) =
                 of_options.map_or((0, 0), |it| (it.groups.ready(), it.due_times.len()));
@@ -335,11 +343,12 @@ impl StoredQueue {
                 return self
                     .work
                     .as_mut()
-                    .is_some_and(|work| work.indexes.forget_key() || work.free_oldest_group());
+                    .is_some_and(|work| work.indexes.forget_key(0) || work.free_oldest_group());
             }
         }
         // The deletion has told the parents.
         self.settle_flows(bodies, &mut |_, _, _| {});
+        self.take_news();
         true
     }
 
@@ -406,7 +415,8 @@ impl StoredQueue {
     ///
     /// What the hand-out added is left out. Otherwise commits could fill the room that is kept for workers.
     pub(in crate::core::jobs::queue) fn freed_by_ack(&self, record: &ItemRecord) -> Size {
-        let kept = record.scoped_key().filter(|_| self.settings().keeps_acked_keys());
+        let kept =
+            record.scoped_key().filter(|_| self.keeping_of(record).is_some_and(|it| !it.is_window));
         let kept = kept.map(|key| key.kept_size(false)).unwrap_or_default();
         (self.freed_by_removal(record) + record.prepaid_size()).beyond(kept)
     }
@@ -430,6 +440,9 @@ impl StoredQueue {
         }
         self.keep_key(id, now);
         let record = self.remove_record(id, Fate::Done, leases)?;
+        if self.can_have_dead() {
+            self.work.iter_mut().for_each(|work| work.news.extend(record.end_of_turn(id)));
+        }
         // The name of a task leaves with its last job, so the event comes first.
         note(self, &record);
         self.ready.tasks.shift(id, &record.value, [Some(record.state()), None]);
@@ -438,6 +451,13 @@ impl StoredQueue {
             self.with_work(|work, ready| work.review_successors(ready, &key, now));
         }
         Some(record)
+    }
+
+    /// Whether any job that died here can still be retried.
+    pub(in crate::core::jobs::queue) fn can_have_dead(&self) -> bool {
+        self.work()
+            .is_some_and(|it| it.indexes.dead.len() > 0 || it.indexes.dead.returning().is_some())
+            || self.texts().is_some_and(|it| it.dead_queue.is_some())
     }
 
     /// A ready item is handed out and acked in one step.
@@ -453,13 +473,12 @@ impl StoredQueue {
     }
 
     fn keep_key(&mut self, id: u64, now: Now) {
-        if let Some(work) = self.work.as_mut().filter(|work| work.settings.keeps_acked_keys())
-            && let Some(record) = work.records.get(id)
-            && let Some(key) = record.scoped_key()
+        if let Some(done) = self.keys().and_then(|_| self.record(id))
+            && let Some(keeping) = self.keeping_of(&done).filter(|it| !it.is_window)
+            && let Some(key) = done.scoped_key()
         {
-            let replaces = record.replaces() && now.level >= Level::V0_6;
-            let kept = Kept { key, tick: now.clock, id: 0, replaces };
-            work.indexes.of_options.get_or_insert_default().keys.keep(kept);
+            let replaces = done.replaces() && now.level >= Level::V0_6;
+            self.keep(Kept { key, tick: keeping.tick(now.clock), id: 0, replaces });
         }
     }
 

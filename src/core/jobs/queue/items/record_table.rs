@@ -20,7 +20,7 @@ use super::value::Value;
 use crate::core::jobs::packed::{Pages, packed, split_key, unpacked};
 use crate::core::jobs::tree::Tree;
 use crate::model::codec::{Malformed, Reader, Writer};
-use crate::model::operation::work::{Content, Flow, Past, State};
+use crate::model::operation::work::{Content, Flow, Life, Past, State};
 use crate::model::types::Stub;
 
 /// The first byte has the state, and then these bits.
@@ -90,16 +90,21 @@ impl RecordTable {
     }
 
     /// From when `max_age` counts for an item, in milliseconds since 1970: its move, or else its push. None for an integer.
+    /// A failure handler has a time of its own.
     pub(in crate::core::jobs::queue) fn ages_from(&self, id: u64) -> Option<u64> {
         let moved = |past: Option<&Past>| past.map(|it| it.move_time).filter(|time| *time > 0);
         if let Some(record) = self.leased(id) {
-            return moved(record.past()).or_else(|| record.value.push_time());
+            return record
+                .life()
+                .ages_from
+                .or_else(|| moved(record.past()))
+                .or_else(|| record.value.push_time());
         }
         let row = Row::of(self.row(id)?);
         // A content begins with its push time.
         let pushed =
             || Reader::new(row.value).varint().ok().filter(|_| row.flags & IS_INTEGER == 0);
-        moved(row.past.as_ref()).or_else(pushed)
+        row.life().ages_from.or_else(|| moved(row.past.as_ref())).or_else(pushed)
     }
 
     /// An item's group.
@@ -111,10 +116,10 @@ impl RecordTable {
         content.options().group
     }
 
-    /// The lowest id.
-    pub(in crate::core::jobs::queue) fn first_id(&self) -> Option<u64> {
-        let waiting = self.waiting.first().map(unpacked);
-        self.leased.keys().next().copied().into_iter().chain(waiting).min()
+    /// The lowest id above this one.
+    pub(in crate::core::jobs::queue) fn first_id_after(&self, id: u64) -> Option<u64> {
+        let waiting = self.waiting.iter_from(&packed(&(id + 1))).next().map(unpacked);
+        self.leased_after(id).next().map(|(id, _)| id).into_iter().chain(waiting).min()
     }
 
     /// The highest id.
@@ -182,7 +187,7 @@ impl RecordTable {
         &self,
         from: u64,
     ) -> impl Iterator<Item = (u64, State)> {
-        self.merged(from, ItemRecord::state, |row| row.state.for_callers())
+        self.merged(from, ItemRecord::state, |row| row.state.for_callers(row.life()))
     }
 
     /// The stubs of the long bodies and checkpoints.
@@ -334,6 +339,10 @@ impl<'a> Row<'a> {
             worker,
             value: reader.take(reader.remaining())?,
         })
+    }
+
+    fn life(&self) -> &Life {
+        self.flow.as_ref().and_then(|flow| flow.life.as_deref()).unwrap_or(&Life::NONE)
     }
 
     fn stub(&self) -> Option<Stub> {

@@ -17,6 +17,8 @@ impl Scope {
     pub(in crate::core::jobs::queue) const NONE: Self = Self(0);
     /// In the index, each item that has a scope also stands under this one.
     pub(super) const ANY: Self = Self(1);
+    /// The lowest that a name can have.
+    pub(super) const FIRST: Self = Self(2);
 
     pub(in crate::core::jobs::queue) fn of(name: Option<&str>) -> Self {
         name.map_or(Self::NONE, |name| Self(XxHash3_64::oneshot(name.as_bytes()).max(2)))
@@ -26,6 +28,11 @@ impl Scope {
     pub(super) fn of_letters(source: &str, key: &str) -> Self {
         let seed = XxHash3_64::oneshot(source.as_bytes());
         Self((XxHash3_64::oneshot_with_seed(seed, key.as_bytes()) >> 32).max(2))
+    }
+
+    /// The next one in the index.
+    pub(super) fn next(self) -> Option<Self> {
+        self.0.checked_add(1).map(Self)
     }
 
     /// Whether two items with these scopes share their key.

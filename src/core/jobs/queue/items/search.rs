@@ -33,7 +33,7 @@ impl StoredQueue {
 
     /// The ids of the first items in a state: of ready ones those that stand first in the line, of leased and delayed ones
     /// those that are due first, of dead ones the lowest. Items with a group or a due time come after the others, and
-    /// waiting parents last.
+    /// those that wait for other jobs last. Dead ones that are being removed are left out.
     pub(in crate::core::jobs::queue) fn first_in(&self, state: State, level: Level) -> Vec<u64> {
         let indexes = self.work().map(|work| &work.indexes);
         let of_options = indexes.and_then(|indexes| indexes.of_options.as_deref());
@@ -51,11 +51,15 @@ impl StoredQueue {
                 let not_due =
                     of_options.into_iter().flat_map(|of_options| of_options.due_times.keys());
                 let delayed = indexes.into_iter().flat_map(|indexes| indexes.delayed.keys());
-                let waiting = self.flows().into_iter().flat_map(|flows| flows.waiting.keys());
+                let waiting =
+                    self.flows().into_iter().flat_map(|flows| [&flows.waiting, &flows.blocked]);
+                let waiting = waiting
+                    .chain(indexes.and_then(|it| it.dead.returning()))
+                    .flat_map(|it| it.keys());
                 first(&mut delayed.chain(not_due).map(|(_, id)| id).chain(waiting))
             }
             State::Dead => {
-                first(&mut indexes.into_iter().flat_map(|indexes| indexes.dead.ids_from(0)))
+                first(&mut indexes.into_iter().flat_map(|indexes| indexes.dead.ids_from(0, false)))
             }
         }
     }
@@ -93,7 +97,7 @@ impl StoredQueue {
         let mut seen: Vec<(u64, State)> = match state {
             // There may be many others before the next dead one.
             Some(State::Dead) => {
-                let dead = work.into_iter().flat_map(|work| work.indexes.dead.ids_from(from));
+                let dead = work.into_iter().flat_map(|work| work.indexes.dead.ids_from(from, true));
                 dead.map(|id| (id, State::Dead)).collect()
             }
             Some(State::Leased | State::Delayed) => records.take(MAX_TOUCHED + 1).collect(),
@@ -117,6 +121,6 @@ impl StoredQueue {
         let Some(record) = self.record(id) else {
             return Some(Item::untried(queue, id, self.ready().plain_runs().get(id)?.content()));
         };
-        Some(record.item(queue, id, clock))
+        Some(self.with_blocker(record.item(queue, id, clock), &record))
     }
 }

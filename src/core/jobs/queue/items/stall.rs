@@ -22,13 +22,18 @@ const TEXTS: [(Stall, &str); 4] = [
     (Stall::Children, "no child fits into"),
 ];
 
-impl ItemRecord {
-    pub(in crate::core::jobs::queue) fn stall(&self) -> Option<Stall> {
-        let error = self.error.told_text()?;
+impl Stall {
+    pub(in crate::core::jobs::queue) fn of(error: &str) -> Option<Self> {
         let leads = |text: &str| {
             let mut places = error.as_bytes().windows(text.len()).take(LEAD);
             places.any(|it| it == text.as_bytes())
         };
         TEXTS.into_iter().find(|(_, text)| leads(text)).map(|(stall, _)| stall)
+    }
+}
+
+impl ItemRecord {
+    pub(in crate::core::jobs::queue) fn stall(&self) -> Option<Stall> {
+        Stall::of(self.error.told_text()?)
     }
 }

@@ -150,7 +150,7 @@ impl Tasks {
     }
 
     /// The same where no body can be read. If the queue had no place for the name, only the hash can tell.
-    pub(super) fn is_of(&self, job: (u64, &Content), task: &str) -> bool {
+    pub(in crate::core::jobs::queue) fn is_of(&self, job: (u64, &Content), task: &str) -> bool {
         let by_hash = || job.1.task_mark() == Some(TaskMark::Hash(TaskHash::of(task.as_bytes())));
         self.has(job, task.as_bytes()).unwrap_or_else(by_hash)
     }

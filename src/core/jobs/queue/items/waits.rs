@@ -67,7 +67,9 @@ impl WorkState {
         let mut wakes = false;
         self.change(ready, id, |record| {
             change(record);
-            wakes = record.state == ItemState::Waiting && !record.must_wait();
+            wakes = record.state == ItemState::Waiting
+                && !record.must_wait()
+                && !record.life().is_blocked;
         });
         if wakes {
             self.wake(ready, id);

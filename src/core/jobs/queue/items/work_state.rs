@@ -7,13 +7,13 @@ use super::flows::{Fate, Flows, Standing};
 use super::group_slots::GroupRate;
 use super::groups::Turns;
 use super::indexes::{Indexes, Position};
-use super::item_record::{BY_CALENDAR, ItemRecord, ItemState, Stop, calendar_time, end_of};
+use super::item_record::{BY_CALENDAR, ItemRecord, ItemState, calendar_time, end_of};
+use super::life::news::{News, Watched};
 use super::rate::Debt;
 use super::rate_limit::Rate;
 use super::ready_list::{NO_PLACE, ReadyList, is_begun};
 use super::record_table::RecordTable;
 use super::slots::Slots;
-use super::value::Value;
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::size::Size;
 use crate::model::codec::Writer;
@@ -38,6 +38,10 @@ pub(in crate::core::jobs::queue) struct WorkState {
     pub(in crate::core::jobs::queue) keeps_dead_since: u64,
     /// The tick at which a worker last used it, or its settings were changed; 0 without `max_idle`.
     pub(in crate::core::jobs::queue) used_at: u64,
+    /// `max_age` has cancelled all jobs up to this id that are still there; 0 if it never had to wait for one.
+    pub(in crate::core::jobs::queue) aged_through: u64,
+    /// Empty between changes.
+    pub(super) news: Vec<News>,
     size: Size,
     /// The part of its payload that dead items have, and those that wait for a handler.
     pub(in crate::core::jobs::queue) dead_payload: u64,
@@ -127,7 +131,7 @@ impl WorkState {
             size += flows.size();
         }
         if let Some(of_options) = &self.indexes.of_options {
-            size += Size::INDEXES + of_options.keys.kept_size() + of_options.groups.size();
+            size += Size::INDEXES + of_options.keys.kept.size() + of_options.groups.size();
         }
         size += match self.slots.burst.batches() {
             [] => Rate::size_of_burst(&self.settings),
@@ -177,7 +181,10 @@ impl WorkState {
         self.size -= record.size();
         self.dead_payload -= record.dead_payload();
         shift_flows(&mut self.flows, id, [Standing::of(&record), None], ending);
-        self.indexes.shift(ready, (id, &record), [Some(Position::of(&record)), None]);
+        let position = Position::of(&record);
+        self.indexes.shift(ready, (id, &record), [Some(position), None]);
+        let before = Watched::of(&record, position);
+        before.report_removal(&record, ending, &self.indexes, &mut self.news);
         Some(record)
     }
 
@@ -204,6 +211,7 @@ impl WorkState {
         self.records.change(id, |record| {
             let (before, size) = (Position::of(record), record.changing_size());
             let (state, standing) = (record.state(), Standing::of(record));
+            let watched = Watched::of(record, before);
             self.dead_payload -= record.dead_payload();
             change(record);
             self.dead_payload += record.dead_payload();
@@ -214,7 +222,9 @@ impl WorkState {
             shift_flows(&mut self.flows, id, [standing, Standing::of(record)], Fate::Removed);
             ready.tasks.shift(id, &record.value, [Some(state), Some(record.state())]);
             self.size = self.size - size + record.changing_size();
-            self.indexes.shift(ready, (id, record), [Some(before), Some(Position::of(record))]);
+            let after = Position::of(record);
+            self.indexes.shift(ready, (id, record), [Some(before), Some(after)]);
+            watched.report_change((id, record), after, &self.indexes, &mut self.news);
         });
     }
 
@@ -318,7 +328,7 @@ impl WorkState {
         };
         let Some(record) = self.records.get(id) else { return };
         let (delay, keeps_place) = match as_what {
-            Released::Dead => return self.bury(ready, id, clock),
+            Released::Dead => return self.bury(ready, id, now),
             Released::Failed(Some(0)) => {
                 return self.fail(ready, id, Wait::Not { claimed: false }, now);
             }
@@ -371,7 +381,7 @@ impl WorkState {
         if record.has_expired() {
             self.bury_expired(ready, id, now);
         } else if most > 0 && record.attempts >= most {
-            self.bury(ready, id, now.clock);
+            self.bury(ready, id, now);
         } else {
             self.put_back(ready, id, wait, keeps_place, now);
         }
@@ -416,40 +426,7 @@ impl WorkState {
         now: Now,
     ) {
         self.change(ready, id, |record| record.error = record.error.after_expiry(now.level));
-        self.bury(ready, id, now.clock);
-    }
-
-    fn bury(&mut self, ready: &mut ReadyList, id: u64, clock: u64) {
-        self.bury_as(ready, id, clock, None);
-    }
-
-    pub(super) fn bury_as(
-        &mut self,
-        ready: &mut ReadyList,
-        id: u64,
-        clock: u64,
-        stop: Option<Stop>,
-    ) {
-        let since = if stop.is_some() || self.settings.keep_dead > 0 { clock } else { 0 };
-        let waits = self.handled_task(ready, id).is_some();
-        self.change(ready, id, |record| {
-            record.state = ItemState::Dead { since, waits, stop };
-            if waits {
-                record.flow_mut().owes_handler = true;
-            }
-        });
-    }
-
-    /// A job's task, if that has a failure handler and the job is none itself.
-    pub(in crate::core::jobs::queue) fn handled_task(
-        &self,
-        ready: &ReadyList,
-        id: u64,
-    ) -> Option<&str> {
-        let tasks = &self.texts.as_ref().filter(|it| !it.on_failure.is_empty())?.on_failure;
-        let record = self.records.get(id).filter(|record| record.failure().is_none())?;
-        let Value::Content(content) = &record.value else { return None };
-        tasks.iter().map(|task| &**task).find(|task| ready.tasks.is_of((id, content), task))
+        self.bury(ready, id, now);
     }
 
     pub(in crate::core::jobs::queue) fn is_unused(&self) -> bool {
@@ -470,13 +447,16 @@ impl WorkState {
         if self.counters() != [0; 5] {
             self.counters().into_iter().for_each(|word| digest.add(word));
         }
+        if self.aged_through > 0 {
+            digest.add(self.aged_through);
+        }
         if self.settings.max_idle > 0 {
             digest.add(self.used_at);
         }
         self.slots.numbers().for_each(|word| digest.add(word));
         if let Some(of_options) = &self.indexes.of_options {
             of_options.groups.add_to(digest);
-            of_options.keys.add_to(digest);
+            of_options.keys.kept.add_to(digest);
         }
         self.flows.iter().for_each(|flows| flows.results.add_to(digest));
         self.add_group_rate_to(digest);

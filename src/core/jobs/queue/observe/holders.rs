@@ -57,7 +57,7 @@ fn remembered(queue: &StoredQueue) -> Option<(HeldFor, u64)> {
     let keys = if work.settings.key_window > 0 { HeldFor::KeyWindow } else { HeldFor::KeptKeys };
     let parts = [
         (HeldFor::GroupRate, work.rates_groups().then(|| work.size_of_group_rate())),
-        (keys, work.indexes.keys().map(|it| it.kept_size())),
+        (keys, work.indexes.keys().map(|it| it.kept.size())),
         (HeldFor::Annotations, work.texts().map(|it| Size::of_texts(it))),
     ];
     let parts = parts.into_iter().filter_map(|(what, size)| Some((what, size?.lean)));

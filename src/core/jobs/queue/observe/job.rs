@@ -1,13 +1,57 @@
-//! Finds one job by its key or its lease, outside the order of operations. Each function takes a bounded time.
+//! Finds one job by its id, its key or its lease, outside the order of operations. Each function takes a bounded time.
+
+use std::cmp::Reverse;
 
 use crate::core::jobs::queue::items::keys::HOLDS;
 use crate::core::jobs::queue::items::scopes::Key;
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::Name;
 use crate::model::operation::work::limits::MAX_TOUCHED;
-use crate::model::operation::work::{Item, KeyStatus, Settings};
+use crate::model::operation::work::{By, Cause, Item, KeyStatus, Link, Settings, State};
+
+/// A job that a caller names by an id or a key.
+pub(crate) struct Named {
+    pub link: Link,
+    /// As its present queue has it. For a dead letter, that is not the one that the caller has named.
+    pub item: Item,
+}
 
 impl Queues {
+    /// The jobs with this id or key, also as dead letters, the newest first. Of the dead ones, a cancel means only those that
+    /// a plain retry would take.
+    pub(crate) fn named_jobs(&self, name: &Name, by: &By, to_cancel: bool) -> Vec<Named> {
+        let Some((id, queue)) = self.id_of(name).zip(self.named(name)) else { return Vec::new() };
+        let live = match (by, Key::of(by)) {
+            (By::Id(job), _) => vec![*job],
+            (_, key) => key.iter().flat_map(|it| queue.live_with(it)).take(MAX_TOUCHED).collect(),
+        };
+        let lives = |job: &u64| queue.state_of(*job).is_some_and(|(state, _)| state != State::Dead);
+        let live = live.into_iter().filter(lives).map(|job| Link { queue: id, id: job });
+        let mut dead = self.dead_jobs(id, by);
+        dead.retain(|job| self.record_of(*job).is_some_and(|it| it.life().retry.is_none()));
+        let newest = dead.first().copied();
+        let has_failed = |job: &Link| {
+            self.record_of(*job)
+                .is_some_and(|it| it.cause() == Some(Cause::Failed) && !it.is_superseded())
+        };
+        dead.retain(|job| !to_cancel || has_failed(job));
+        let mut all = Vec::from_iter(live.chain(dead));
+        all.extend(newest.filter(|_| all.is_empty()));
+        all.sort_by_cached_key(|job| {
+            Reverse(self.record_of(*job).map_or(job.id, |it| it.first_id(job.id)))
+        });
+        let named = |link: Link| {
+            Some(Named { link, item: self.queues.get(&link.queue)?.item(link.id, self.clock)? })
+        };
+        all.into_iter().filter_map(named).collect()
+    }
+
+    /// The dead letter in a queue that died in `source` with this id.
+    pub(crate) fn letter(&self, name: &Name, source: &Name, died_as: u64) -> Option<Item> {
+        let queue = self.named(name)?;
+        queue.item(queue.letter_of(source, died_as)?, self.clock)
+    }
+
     /// The newest wanted item with a key whose scope meets this one. A superseded item hides the dead ones before it.
     pub(crate) fn newest_with_key(
         &self,

@@ -3,7 +3,7 @@
 //! ```text
 //! search   a key, a group or a message, without knowing its queue
 //! find     items that match a filter, and what they wait for
-//! job      one job, by its key or its lease
+//! job      one job, by its id, its key or its lease
 //! facts    one queue at one moment
 //! configured  a queue's settings, schedules and subscriptions
 //! silent   schedules that skip their firings, or are late
@@ -12,6 +12,7 @@
 //! turns    how prefixes share the places of a bounded list
 //! tasks    the jobs of one queue, by task
 //! tree     the descendants of a job
+//! retries  what a retry takes, and what it leaves dead
 //! held     the oldest lease of a queue
 //! holders  the queue that holds the most memory or disk
 //! shares   what each prefix holds
@@ -27,9 +28,10 @@ pub(super) mod facts;
 mod find;
 mod held;
 pub(super) mod holders;
-mod job;
+pub(super) mod job;
 pub(super) mod lookup;
 pub(super) mod on_disk;
+pub(super) mod retries;
 mod search;
 pub(super) mod shares;
 pub(super) mod silent;

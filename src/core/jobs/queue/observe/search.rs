@@ -12,7 +12,11 @@ impl Queues {
     pub(crate) fn search_key(&self, id: QueueId, key: &Arc<str>) -> Option<(u64, Option<Item>)> {
         let queue = self.queues.get(&id)?;
         match queue.with_key(key).len() {
-            0 => queue.is_taken(&Key::new(key, None), false).then_some((0, None)),
+            0 => queue
+                .key_status(&Key::new(key, None), self.clock)
+                .kept_for
+                .is_some()
+                .then_some((0, None)),
             count => Some((count as u64, queue.find(&By::Key((&**key).into()), self.clock))),
         }
     }

@@ -110,7 +110,9 @@ impl StoredQueue {
     /// About the sum of this over its records, from a sample that ends with the newest one.
     pub(super) fn estimate(&self, amount: impl Fn(&ItemRecord) -> u64) -> u64 {
         let Some(records) = self.work().map(|work| &work.records) else { return 0 };
-        let Some((mut from, last)) = records.first_id().zip(records.last_id()) else { return 0 };
+        let Some((mut from, last)) = records.first_id_after(0).zip(records.last_id()) else {
+            return 0;
+        };
         let (mut sum, mut count) = (0_u64, 0);
         for left in (1..=SAMPLED).rev() {
             let next = from + last.saturating_sub(from) / left;

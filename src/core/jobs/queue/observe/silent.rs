@@ -1,5 +1,6 @@
 //! The schedules whose last firing was skipped or is late, and the jobs that hold their keys.
 
+use crate::core::jobs::queue::operations::schedules::key_of;
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::{Item, Schedule, State};
 use crate::model::operation::{Name, QueueId};
@@ -14,7 +15,7 @@ pub(crate) struct SilentSchedule {
     pub holder: Option<KeyHolder>,
 }
 
-/// A live job with a schedule's key.
+/// The job that has the turn of a schedule's key, or its failure handler; or else the firing that has not begun.
 #[derive(Clone, Copy)]
 pub(crate) struct KeyHolder {
     pub id: u64,
@@ -62,16 +63,11 @@ impl Queues {
 
     fn key_holder(&self, name: &Name, schedule: &Schedule) -> Option<KeyHolder> {
         let options = is_skipping(schedule).then(|| schedule.item.options())?;
-        let (key, scope) = (options.key.as_deref()?, options.key_scope.as_deref());
-        let item = match self.status_of_key(name, key, scope).holder {
-            Some(id) => self.named(name)?.item(id, self.clock),
-            // A flow skips firings though it has freed its key. Any other job that has freed it skips none.
-            None => self
-                .newest_with_key(name, (key, scope), |_| true)
-                .filter(|it| it.flow.as_ref().is_some_and(|flow| flow.saved.is_some())),
-        };
-        // A dead job has freed the key, so the next firing is sent.
-        let item = item.filter(|it| it.state != State::Dead)?;
+        let (key, queue) = (key_of(&options)?, self.named(name)?);
+        // The firing that has not begun skips the later ones. It can be waiting for the key's turn itself.
+        let waiting = queue.waiting_firing(&key).or_else(|| queue.live_with(&key).next())?;
+        let id = queue.keys()?.turn_of(&key).unwrap_or(waiting);
+        let item = queue.item(queue.live_handler(id).unwrap_or(id), self.clock)?;
         let push_time = item.content.push_time();
         Some(KeyHolder { id: item.id, is_in_backoff: is_in_backoff(&item), push_time })
     }

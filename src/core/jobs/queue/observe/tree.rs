@@ -12,8 +12,6 @@ use crate::model::operation::work::{By, Children, Failure, Link, State, Whose};
 
 /// How many steps a slice of a walk has at most.
 const STEPS: usize = 5 * MAX_TOUCHED;
-/// Comes before every job.
-const START: Link = Link { queue: 0, id: 0 };
 
 /// How far a walk through a flow is. It keeps no stack, because each job knows its parent.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -39,7 +37,7 @@ pub(crate) struct Slice {
 
 impl Walk {
     pub(crate) fn of(root: Link) -> Self {
-        Self { root, parent: root, after: START }
+        Self { root, parent: root, after: Link::FIRST }
     }
 }
 
@@ -75,7 +73,7 @@ impl Queues {
                     visit(&mut slice, child, depth);
                 }
                 walk = if descends {
-                    Walk { parent: child, after: START, ..walk }
+                    Walk { parent: child, after: Link::FIRST, ..walk }
                 } else {
                     Walk { after: child, ..walk }
                 };
@@ -132,7 +130,7 @@ impl Queues {
             }
         };
         let (root, state) = (Link { queue, id }, its.state_of(id).map(|(state, _)| state));
-        (state.is_some() || self.children_after(root, START).next().is_some())
+        (state.is_some() || self.children_after(root, Link::FIRST).next().is_some())
             .then_some((root, state))
     }
 
@@ -187,7 +185,7 @@ impl Queues {
             Whose::Lease(lease) => self.leases.get(*lease)?,
             Whose::Job(name, id) => (self.find(name)?, *id),
         };
-        let mut children = self.children_after(Link { queue, id }, START).take(MAX_TOUCHED);
+        let mut children = self.children_after(Link { queue, id }, Link::FIRST).take(MAX_TOUCHED);
         children.find_map(|child| self.queues.get(&child.queue)?.failure_of(child.id, None))
     }
 
@@ -200,16 +198,5 @@ impl Queues {
 
     fn children_of(&self, job: Link) -> Option<Children> {
         self.queues.get(&job.queue)?.if_saved(job.id, ItemRecord::children)
-    }
-
-    /// A job's live and dead children, by queue and id.
-    fn children_after(&self, parent: Link, after: Link) -> impl Iterator<Item = Link> {
-        self.untold.queues_of(parent, after.queue).flat_map(move |queue| {
-            let first = if queue == after.queue { after.id.saturating_add(1) } else { 0 };
-            let flows = self.queues.get(&queue).and_then(|it| it.flows());
-            let rest =
-                flows.into_iter().flat_map(move |it| it.children.iter_from(&(parent, first)));
-            rest.map_while(move |((its, id), ())| (its == parent).then_some(Link { queue, id }))
-        })
     }
 }

@@ -9,7 +9,7 @@ use crate::model::operation::work::Link;
 use crate::model::operation::{QueueId, Rejection};
 
 /// A job that a call is about to ack.
-pub(super) struct Acked {
+pub(in crate::core::jobs::queue) struct Acked {
     pub(super) queue: QueueId,
     pub(super) id: u64,
     pub(super) freed: Size,

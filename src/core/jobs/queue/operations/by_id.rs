@@ -34,7 +34,7 @@ impl Queues {
         let is_released =
             matches!(state, ItemState::Ready { claimed: false } | ItemState::Delayed { .. });
         // A push can have been skipped since, in the trust that this item will run once more.
-        let must_run = is_released && record.key().is_some() && queue.settings().key_time() == 0;
+        let must_run = is_released && record.key().is_some() && queue.keeping_of(&record).is_none();
         match (report, state) {
             (_, ItemState::Dead { .. } | ItemState::NotDue { .. } | ItemState::Waiting)
             | (Report::Renew(_), ItemState::Delayed { .. }) => false,

@@ -25,7 +25,7 @@ impl Queues {
             Command::Configure(_) | Command::InForce(_) => None,
         };
         self.note_deleted_children();
-        self.tell_parents();
+        self.go_on();
         self.budget.overdraft.taken = self.admission().overdrawn();
         self.trim_notes();
         self.make_up_for(
@@ -128,7 +128,7 @@ impl Queues {
             }
         };
         self.recorder.sender = None;
-        self.tell_parents();
+        self.take_news();
         if let (Some(action), Ok(reply)) = (action, &result) {
             self.note_outcome(*action, reply);
         }
@@ -180,8 +180,8 @@ impl Queues {
                 .map(Box::new)
                 .map(JobReply::Settings)
                 .ok_or(Rejection::NameNotFound),
-            JobOp::Move { queue, to, ids, time, is_trusted } => {
-                self.move_items((queue, to.as_deref()), ids, *time, *is_trusted)
+            JobOp::Move { queue, to, ids, time, is_trusted, way } => {
+                self.move_items((queue, to.as_deref()), ids, *time, (*is_trusted, *way))
             }
             JobOp::FreeOldestKeys { queue } => self.free_oldest_keys(queue),
             JobOp::Delete { queue } => {
@@ -197,6 +197,10 @@ impl Queues {
                 self.list_items(id, *state, *after, *most)
             }
             JobOp::Remove { queue, which } => self.remove(queue, which),
+            JobOp::Retry { queue, ids } if self.is_frozen() => self.retry_frozen(queue, ids),
+            JobOp::Change { queue, action, selection } if self.is_frozen() => {
+                self.change_items_frozen(queue, *action, selection)
+            }
             JobOp::Retry { queue, ids } => self.retry(queue, ids),
             JobOp::Change { queue, action, selection } => {
                 self.change_items(queue, *action, selection)
@@ -239,8 +243,12 @@ impl Queues {
             InternalOp::InUse { queue } => self.note_use(*queue),
             InternalOp::Compare(_) => {}
             InternalOp::Raise { level } => {
+                let was_frozen = self.is_frozen();
                 self.level = self.level.max(*level);
                 self.limit_answers();
+                if was_frozen && !self.is_frozen() {
+                    self.hand_over();
+                }
             }
             InternalOp::Limit { memory } => {
                 self.level = self.level.max(Level::V0_3);

@@ -5,8 +5,10 @@ use crate::core::jobs::queue::state::Queues;
 use crate::core::jobs::queue::state::totals::Shared;
 use crate::core::planted::{planted, planted_panic};
 use crate::model::operation::work::job_event::EventKind;
-use crate::model::operation::work::limits::MAX_ANSWER;
-use crate::model::operation::work::{Cause, Item, JobReply, ReceiveExtras, Released, State};
+use crate::model::operation::work::limits::{MAX_ANSWER, MAX_TOUCHED};
+use crate::model::operation::work::{
+    Cause, Content, Item, JobReply, Link, ReceiveExtras, Released, State,
+};
 use crate::model::operation::{QueueId, Rejection, Timing};
 use crate::model::types::Level;
 
@@ -49,7 +51,8 @@ impl Queues {
                     {
                         Some(Some(record)) => {
                             shared.bodies.leave(record.value.stub());
-                            keys.extend(queue.superseding_key(&record).map(|key| (item, key)));
+                            let key = shared.is_frozen.then(|| queue.superseding_key(&record));
+                            keys.extend(key.flatten().map(|key| (item, key)));
                             done += 1;
                         }
                         _ => {
@@ -100,7 +103,7 @@ impl Queues {
     ) -> Result<JobReply, Rejection> {
         self.noted.iter_mut().for_each(|noted| noted.ask(names, worker.as_ref()));
         let lost = self.ack(acks);
-        self.tell_parents();
+        self.go_on();
         let worker = worker.as_ref().filter(|name| self.admission().admits_worker(name, most));
         let lease = Lease { number: self.last_lease, seconds, worker, time: *time };
         let mut batch = HandOut {
@@ -135,6 +138,7 @@ impl Queues {
             return;
         };
         let (for_leases, before, mut has_rate) = (room.for_leases, batch.items.len(), false);
+        let (keeps_turns, mut blocks) = (self.keeps_turns(), MAX_TOUCHED);
         self.serve(id, |queue, Shared { leases, recorder, .. }| {
             planted_panic("receive", &queue.name);
             has_rate = queue.settings().has_rate();
@@ -156,7 +160,16 @@ impl Queues {
                     offer = other;
                 }
                 let first = offer.id;
-                batch.bytes += offer.bytes;
+                if keeps_turns && queue.block(first) {
+                    blocks -= 1;
+                    if blocks == 0 {
+                        break;
+                    }
+                    continue;
+                }
+                let dead_checkpoint =
+                    (!now.is_frozen()).then(|| queue.dead_checkpoint(first)).flatten();
+                batch.bytes += offer.bytes + dead_checkpoint.as_ref().map_or(0, Content::full_len);
                 batch.bytes +=
                     queue.if_saved(first, |it| Some(it.flow()?.delivered_len())).unwrap_or(0);
                 if batch.bytes > MAX_ANSWER && !batch.items.is_empty() {
@@ -168,7 +181,7 @@ impl Queues {
                 leases.insert(item.lease, (id, first));
                 recorder.of_item(EventKind::HandedOut, queue, first);
                 let max_attempts = queue.work().map(|it| it.most_attempts(queue.ready(), first));
-                batch.items.push(Item { max_attempts, ..item });
+                batch.items.push(Item { max_attempts, dead_checkpoint, ..item });
                 if batch.runs && run.is_none() {
                     run = queue.run_begun_by(first);
                 }
@@ -204,6 +217,8 @@ impl Queues {
     ) -> u128 {
         self.each_lease(leases, |state, lease, (id, item)| {
             let (now, room) = (state.now(), state.admission().room_for_notes());
+            let (as_what, timing) =
+                state.limit_stall(Link { queue: id, id: item }, lease, (as_what, timing), error);
             let has_failed = as_what.is_failure();
             // A worker that stops must not end a healthy flow.
             let can_go =

@@ -1,4 +1,4 @@
-//! Items that die go to their dead-letter queue: at once, or with a later tick if the memory or their group's order demands that.
+//! Jobs that have failed and are settled go to their dead-letter queue: at once, or with a later tick if the memory or their group's order demands that.
 
 use std::collections::VecDeque;
 use std::ops::Bound::Included;
@@ -8,16 +8,13 @@ use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::items::item_record::{ItemRecord, ItemState};
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::limits::{MAX_IDS, MAX_TOUCHED};
-use crate::model::operation::work::{Cause, Source, State};
+use crate::model::operation::work::{Cause, Link, Source, State};
 use crate::model::operation::{QueueId, Rejection};
 use crate::model::types::Level;
 
 impl Queues {
-    /// An attempt has failed. If the item died of that, it gets its handler, and moves to its queue's dead queue. It can have to wait for both.
-    pub(super) fn pass_on_dead(&mut self, id: QueueId, item: u64) {
-        if self.send_handler(id, item).is_err() {
-            return;
-        }
+    /// An item moves to its queue's dead queue, if it is dead of a failure. It can have to wait for that.
+    pub(super) fn offer_letter(&mut self, id: QueueId, item: u64) {
         if self.could_overtake(id, item) && self.dead_letter(id, item).is_some() {
             return self.set_waiting(id, item, true);
         }
@@ -49,7 +46,10 @@ impl Queues {
                 .and_then(|it| it.record(item))
                 .is_some_and(|it| it.owes_handler())
             {
-                self.pass_on_dead(id, item);
+                match self.is_frozen() {
+                    true => self.pass_on_dead(id, item),
+                    false => self.advance(Link { queue: id, id: item }),
+                }
                 if self.queues.get(&id).and_then(|it| it.letter_from(item)) == Some(item) {
                     continue;
                 }
@@ -103,7 +103,7 @@ impl Queues {
         Some(self.transfer([id, to], vec![letter]).map(|()| self.last_lease = lease))
     }
 
-    fn set_waiting(&mut self, id: QueueId, item: u64, waits: bool) {
+    pub(super) fn set_waiting(&mut self, id: QueueId, item: u64, waits: bool) {
         let set = |record: &mut ItemRecord| {
             if let ItemState::Dead { waits: its, .. } = &mut record.state {
                 *its = waits;

@@ -1,4 +1,4 @@
-//! What an operator does to a queue: changes its settings, retries, cancels or removes items, and frees keys.
+//! What an operator does to a queue: changes its settings, removes items, and frees keys.
 
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::rate_limit::Rate;
@@ -6,14 +6,12 @@ use crate::core::jobs::queue::items::scopes::Key;
 use crate::core::jobs::queue::items::work_state::WorkState;
 use crate::core::jobs::queue::size::Size;
 use crate::core::jobs::queue::state::Queues;
-use crate::model::operation::work::job_event::{EXPORT, EventKind};
+use crate::model::operation::work::job_event::EventKind;
 use crate::model::operation::work::limits::MAX_TOUCHED;
 use crate::model::operation::work::{
-    Cause, ItemAction, JobReply, Link, Selection, SettingChanges, Settings, State, TextChanges,
-    Texts, Which,
+    JobReply, Leaving, SettingChanges, Settings, TextChanges, Texts, Which,
 };
 use crate::model::operation::{Name, QueueId, Rejection};
-use crate::model::types::Level;
 
 impl Queues {
     pub(super) fn set(
@@ -64,20 +62,29 @@ impl Queues {
             Which::State(state) => queue.first_in(*state, self.level),
             Which::Key(key) => queue.with_key(key),
         };
-        Ok(changed(self.remove_items(id, &ids, EventKind::Removed)))
+        Ok(changed(self.remove_jobs(id, &ids, Leaving::Purged)))
     }
 
     /// A removal from the middle of integers begins a run, which takes far more memory than an integer frees. It can use the
     /// last tenth for that.
-    fn remove_by_id(&mut self, id: QueueId, items: &[u64]) -> Result<JobReply, Rejection> {
+    pub(in crate::core::jobs::queue) fn remove_by_id(
+        &mut self,
+        id: QueueId,
+        items: &[u64],
+    ) -> Result<JobReply, Rejection> {
         let plain_runs = self.queues.get(&id).ok_or(Rejection::NameNotFound)?.ready().plain_runs();
         let cuts = items.iter().filter(|item| plain_runs.is_between_integers(**item));
         self.admission().admit(cuts.map(|_| Size::CUT).sum(), &[])?;
-        Ok(changed(self.remove_items(id, items, EventKind::Removed)))
+        Ok(changed(self.remove_jobs(id, items, Leaving::Purged)))
     }
 
-    /// Gives how many of them the queue had. `why` is for the journal.
-    pub(super) fn remove_items(&mut self, id: QueueId, items: &[u64], why: EventKind) -> usize {
+    /// Removes items at once. Gives how many of them the queue had. `why` is for the journal.
+    pub(in crate::core::jobs::queue) fn remove_items(
+        &mut self,
+        id: QueueId,
+        items: &[u64],
+        why: EventKind,
+    ) -> usize {
         let saves_runs = self.admission().saves_runs();
         let removed = self.change(id, |queue, shared| {
             let removed = items.iter().filter(|item| shared.remove(queue, **item, why)).count();
@@ -87,91 +94,8 @@ impl Queues {
         removed.unwrap_or(0)
     }
 
-    pub(super) fn retry(&mut self, name: &str, ids: &[u64]) -> Result<JobReply, Rejection> {
-        let (id, queue) = self.named_queue(name)?;
-        let mut ids =
-            if ids.is_empty() { queue.first_in(State::Dead, self.level) } else { ids.to_vec() };
-        let skipped = self.dead_duplicates(id, &ids);
-        ids.retain(|item| !skipped.contains(item));
-        self.steps += skipped.len() as u64;
-        Ok(self.retry_each(id, &ids, StoredQueue::retry).except(skipped.len()))
-    }
-
-    pub(super) fn change_items(
-        &mut self,
-        name: &str,
-        action: ItemAction,
-        selection @ Selection { ids, states, before_lease }: &Selection,
-    ) -> Result<JobReply, Rejection> {
-        let ((id, queue), now) = (self.named_queue(name)?, self.now());
-        let holds =
-            |(state, lease)| states.allows(state) && (*before_lease == 0 || lease < *before_lease);
-        let mut chosen: Vec<u64> =
-            ids.iter().copied().filter(|item| queue.state_of(*item).is_some_and(holds)).collect();
-        let cancels = matches!(action, ItemAction::Cancel | ItemAction::CancelQuietly);
-        let revives = !cancels && action != ItemAction::Remove;
-        let skipped = self.dead_duplicates(id, if revives { &chosen } else { &[] });
-        chosen.retain(|item| !skipped.contains(item));
-        let is_outdated =
-            |item: &u64| cancels && self.level >= Level::V0_6 && queue.is_outdated(*item);
-        let mut outdated: Vec<u64> = chosen.iter().copied().filter(is_outdated).collect();
-        self.steps += (ids.len() - chosen.len()) as u64;
-        let reply = match action {
-            ItemAction::Retry => self.retry_each(id, &chosen, StoredQueue::retry),
-            ItemAction::RetryNow => {
-                self.retry_each(id, &chosen, |queue, item| {
-                    // An id can come twice. The first can revive a job into its sleep, which the second must not end.
-                    queue.state_of(item).is_some_and(holds)
-                        && (queue.retry(item) || queue.end_delay(item))
-                })
-            }
-            ItemAction::Restart => {
-                self.steps += MAX_TOUCHED as u64;
-                self.retry_each(id, &chosen, |queue, item| {
-                    queue.restart(item, MAX_TOUCHED / chosen.len())
-                })
-            }
-            ItemAction::Cancel | ItemAction::CancelQuietly => {
-                let cancelled =
-                    self.change_each(id, &chosen, EventKind::Cancelled, |queue, item| {
-                        let is_cancelled = queue.cancel(item, now);
-                        if is_cancelled && action == ItemAction::CancelQuietly {
-                            queue.forget_handler(item);
-                        }
-                        is_cancelled
-                            || action == ItemAction::Cancel && queue.cancel_failed(item, now)
-                    });
-                // A retry would run their old data after the new.
-                if !outdated.is_empty() {
-                    self.change(id, |queue, _| {
-                        outdated.iter().for_each(|item| queue.forget_handler(*item));
-                        outdated.retain(|item| !queue.defer_replacement(*item));
-                    });
-                    self.remove_items(id, &outdated, EventKind::Replaced);
-                }
-                for item in chosen {
-                    // One that died earlier can be a dead letter, which the ticks pass on.
-                    if self
-                        .record_of(Link { queue: id, id: item })
-                        .is_some_and(|it| it.cause() == Some(Cause::Cancelled))
-                    {
-                        self.try_handler(id, item);
-                    }
-                }
-                changed(cancelled.len())
-            }
-            ItemAction::Remove => {
-                self.recorder.cause = if selection.is_export() { EXPORT } else { "" };
-                let removed = self.remove_by_id(id, &chosen);
-                self.recorder.cause = "";
-                removed?
-            }
-        };
-        Ok(reply.except(skipped.len()))
-    }
-
     /// Gives the items for which `change` is true, and notes that event for each.
-    pub(super) fn change_each(
+    pub(in crate::core::jobs::queue) fn change_each(
         &mut self,
         id: QueueId,
         items: &[u64],
@@ -198,7 +122,9 @@ impl Queues {
         scope: Option<&str>,
     ) -> Result<JobReply, Rejection> {
         let (_, queue) = self.named_queue(name)?;
-        Ok(JobReply::Key(queue.key_status(&Key::new(key, scope), self.clock)))
+        let status =
+            if self.is_frozen() { StoredQueue::key_status_frozen } else { StoredQueue::key_status };
+        Ok(JobReply::Key(status(queue, &Key::new(key, scope), self.clock)))
     }
 
     pub(super) fn free_key(
@@ -209,7 +135,10 @@ impl Queues {
     ) -> Result<JobReply, Rejection> {
         let (id, _) = self.named_queue(name)?;
         let key = Key::new(key, scope);
-        self.forget_successor(id, &key);
+        match self.is_frozen() {
+            true => self.forget_successor(id, &key),
+            false => self.free_outdated(id, &key),
+        }
         let freed =
             self.change(id, |queue, _| queue.with_work(|work, _| work.indexes.free_key(&key)));
         let freed = freed.flatten().unwrap_or(0);
@@ -221,7 +150,7 @@ impl Queues {
         let (id, _) = self.named_queue(name)?;
         let freed = self.change(id, |queue, _| {
             queue.with_work(|work, _| {
-                (0..MAX_TOUCHED).take_while(|_| work.indexes.forget_key()).count()
+                (0..MAX_TOUCHED).take_while(|_| work.indexes.forget_key(0)).count()
             })
         });
         let freed = freed.flatten().unwrap_or(0);
@@ -260,6 +189,6 @@ fn size_of_rates(work: Option<&WorkState>, settings: &Settings) -> Size {
     more + work.size_of_group_rate_with(settings).beyond(paid)
 }
 
-pub(super) fn changed(count: usize) -> JobReply {
+pub(in crate::core::jobs::queue) fn changed(count: usize) -> JobReply {
     JobReply::Changed(u32::try_from(count).unwrap_or(u32::MAX))
 }

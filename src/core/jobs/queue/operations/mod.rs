@@ -5,7 +5,6 @@
 //! store          a push or a commit
 //! acks           what their acks take away
 //! new_items      what their keys decide
-//! versions       which items a new one replaces, at once or after their attempts
 //! publish        a call that publishes
 //! subscriptions  queues subscribe to topics
 //! leases         receives, acks and releases
@@ -14,12 +13,11 @@
 //! results        what children give to their parents
 //! parents        how parents count their children, and wake
 //! signals        a job gets a signal
-//! handlers       a job that dies gets its failure handler
+//! life           what follows a death: children, handlers, turns, retries and removals
+//! frozen         the same in release 0.6.0, for old logs and a held upgrade
 //! moves          items that go to another queue
 //! letters        when dead items go to their dead-letter queue
-//! manage         settings, retries, cancellations and removals
-//! duplicates     which dead jobs stay, because their keys were used since
-//! superseded     which dead jobs no longer answer for their keys
+//! manage         settings, removals and keys
 //! pause_all      a restored cluster that begins paused
 //! labelled       the seven calls for integers
 //! listing        the calls that only look
@@ -35,12 +33,12 @@ mod acks;
 mod actions;
 mod by_id;
 mod changes;
-mod duplicates;
 mod execute;
-mod handlers;
+mod frozen;
 mod labelled;
 mod leases;
 mod letters;
+pub(super) mod life;
 mod listing;
 mod manage;
 pub(super) mod moves;
@@ -50,13 +48,10 @@ mod pause_all;
 mod publish;
 mod refills;
 mod results;
-mod retries;
 mod save;
-mod schedules;
+pub(super) mod schedules;
 mod signals;
 mod store;
 mod subscriptions;
-mod superseded;
 mod test_server;
 mod timers;
-mod versions;

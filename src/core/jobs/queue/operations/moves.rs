@@ -17,7 +17,7 @@ use crate::core::jobs::queue::items::tasks::TaskName;
 use crate::core::jobs::queue::items::value::Value;
 use crate::core::jobs::queue::size::Size;
 use crate::core::jobs::queue::state::Queues;
-use crate::model::operation::work::{Home, JobReply, Past, State, StateSet};
+use crate::model::operation::work::{Home, JobReply, Link, Past, State, StateSet, Way};
 use crate::model::operation::{Name, QueueId, Rejection};
 use crate::model::types::Level;
 
@@ -49,12 +49,13 @@ impl Moving {
         let Value::Content(content) = &record.value else { return None };
         let details = Details::of(content).map(|(it, _)| Box::new(Details { expires: None, ..it }));
         let state = match record.state() {
-            State::Delayed => record.state,
+            State::Delayed if !record.life().is_blocked => record.state,
             _ => ItemState::Ready { claimed: false },
         };
         let mut arriving = ItemRecord::unleased(record.value.clone(), NO_PLACE, state, details);
         arriving.set_past(past);
         record.flow().into_iter().for_each(|flow| arriving.flow_mut().clone_from(flow));
+        arriving.change_life(|life| (life.has_turn, life.is_blocked) = (false, false));
         let task = TaskName::new(queue.ready().tasks.name_of(id, &record.value));
         Some(Self {
             id,
@@ -165,7 +166,7 @@ impl Queues {
         (name, to): (&str, Option<&str>),
         items: &[u64],
         move_time: u64,
-        is_trusted: bool,
+        (is_trusted, way): (bool, Way),
     ) -> Result<JobReply, Rejection> {
         let (id, queue) = self.named_queue(name)?;
         let to = to.map(|to| self.find(to).ok_or(Rejection::NameNotFound)).transpose()?;
@@ -173,11 +174,17 @@ impl Queues {
         let past = || Past { move_time, ..Past::default() };
         let keeps_order = self.level >= Level::V0_5;
         let can_move = |state| state == State::Ready || state == State::Delayed && keeps_order;
-        let skipped = self.duplicate_letters(queue, to, items);
+        let verdicts = self.judge_letters([id, to], items, way);
+        let skipped = match self.is_frozen() {
+            true => self.duplicate_letters(queue, to, items),
+            false => verdicts.iter().filter(|(_, it)| it.is_err()).map(|(item, _)| *item).collect(),
+        };
         let records = items.iter().filter(|item| !skipped.contains(item));
         let records = records.filter_map(|item| Some((*item, queue.any_record(*item)?)));
         let is_free = |it: &ItemRecord| {
-            !it.is_tied() && !it.must_stay() && self.may_arrive(it, to, is_trusted)
+            // A handler stays with its job. Only release 0.6.0 has made letters of any, and those can go back.
+            let may_go = is_trusted && self.is_frozen();
+            !it.is_tied() && !it.is_dead() && !it.must_stay() && self.may_arrive(it, to, may_go)
         };
         let leaving: Vec<_> =
             records.filter(|(_, it)| can_move(it.state()) && is_free(it)).collect();
@@ -200,6 +207,9 @@ impl Queues {
             leaving.iter().filter(|(_, it)| !is_outdated(it)).filter_map(|(item, record)| {
                 let mut moving = Moving::of(queue, *item, record, past())?;
                 self.vouch_for(&mut moving, record, [id, to], is_trusted);
+                if let Some(Ok(start)) = verdicts.get(item) {
+                    moving.arriving.return_as(record.first_id(*item), *start);
+                }
                 if let Some((died_as, true)) = returns(record) {
                     let until = self.queues.get(&to)?.next_look(self.clock);
                     moving.arriving.hold_behind_handler(died_as, until);
@@ -220,7 +230,10 @@ impl Queues {
         let count = moving.len();
         self.steps += (items.len() - count) as u64;
         if count > 0 {
+            let handled =
+                Vec::from_iter(moving.iter().filter_map(|it| Some(it.arriving.failure()?.id)));
             self.transfer([id, to], moving)?;
+            handled.into_iter().for_each(|job| self.advance(Link { queue: to, id: job }));
             revived.into_iter().for_each(|died_as| self.outdate_handlers(to, died_as));
         }
         Ok(changed(count).except(skipped.len()))
@@ -301,7 +314,12 @@ impl Queues {
     ) -> Option<MovePage> {
         let queue = self.named(name)?;
         let (mut ids, mut next) = queue.ids_after(after, None);
-        ids.retain(|id| queue.state_of(*id).is_some_and(|(state, _)| states.allows(state)));
+        // A blocked job was ready, and is so again in its new queue.
+        let is_blocked =
+            |id: &u64| queue.flows().is_some_and(|flows| flows.blocked.get(id).is_some());
+        ids.retain(|id| {
+            is_blocked(id) || queue.state_of(*id).is_some_and(|(state, _)| states.allows(state))
+        });
         if ids.len() > most {
             ids.truncate(most);
             next = ids.last().copied();

@@ -1,19 +1,19 @@
 //! What the keys of a push decide: each item is stored, is skipped, or replaces one that waits.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use twox_hash::XxHash3_64;
 
 use super::acks::Acked;
-use super::versions::Version;
 use crate::core::jobs::queue::admission::arrivals::Leeway;
 use crate::core::jobs::queue::items::details::Details;
-use crate::core::jobs::queue::items::keys::Hold;
+use crate::core::jobs::queue::items::kept_keys::Keeping;
 use crate::core::jobs::queue::items::scopes::Key;
 use crate::core::jobs::queue::state::Queues;
+use crate::core::planted::planted;
 use crate::model::operation::QueueId;
-use crate::model::operation::work::{Content, Link};
-use crate::model::types::Level;
+use crate::model::operation::work::{Content, Life, Link};
 
 /// The items that a call brings for one queue.
 #[derive(Clone, Copy)]
@@ -29,13 +29,24 @@ pub(super) struct Target<'a> {
     pub(super) leeway: Leeway,
     /// Whose children they become.
     pub(super) parent: Option<Link>,
+    /// Whether a schedule sends them.
+    pub(super) is_firing: bool,
 }
 
 impl<'a> Target<'a> {
     /// Those of a push.
     pub(super) fn of(place: u8, name: &'a str, pushed: &'a [Content]) -> Self {
         let leeway = Leeway::None;
-        Self { place, name, pushed, shared: None, is_lossy: false, leeway, parent: None }
+        Self {
+            place,
+            name,
+            pushed,
+            shared: None,
+            is_lossy: false,
+            leeway,
+            parent: None,
+            is_firing: false,
+        }
     }
 }
 
@@ -47,19 +58,29 @@ pub(super) struct NewBatch<'a> {
     pub(super) items: Vec<NewItem<'a>>,
 }
 
-pub(super) struct NewItem<'a> {
+/// A new item that has `replace`.
+pub(in crate::core::jobs::queue) struct Version {
+    pub(super) key: Key,
+    pub(super) topic: Option<Arc<str>>,
+}
+
+pub(in crate::core::jobs::queue) struct NewItem<'a> {
     pub(super) pushed: &'a Content,
     /// If it has options: those, and when it is due.
     pub(super) options: Option<(Box<Details>, Option<u64>)>,
-    /// If it has `replace`, from level 4 on.
-    version: Option<Version>,
-    verdict: Verdict,
+    /// For how long its key is kept.
+    pub(super) keeping: Option<Keeping>,
+    /// If it ends the earlier versions.
+    pub(super) version: Option<Version>,
+    pub(super) verdict: Verdict,
+    /// Whether no other item of its call skips it, or is skipped for it.
+    has_no_rivals: bool,
     /// Whether it continues the acked job. The key is then not kept yet: that would bar this item's retry.
     takes_over_key: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Verdict {
+pub(super) enum Verdict {
     Stored,
     Skipped,
     /// It is stored, and the item with this id is removed.
@@ -115,7 +136,7 @@ impl Queues {
                 items: target
                     .pushed
                     .iter()
-                    .map(|it| self.judge(queue, it, acks, target.parent.is_some()))
+                    .map(|it| self.judge(queue, it, &target, acks))
                     .collect(),
             }
         };
@@ -126,64 +147,82 @@ impl Queues {
         batches
     }
 
-    /// The key of the one job that a call acks, if a new item shares it. That key must not end the job's chain.
-    fn own_key<'a>(&self, queue: QueueId, key: &Key, acks: &'a [Acked]) -> Option<&'a Key> {
-        let [Acked { queue: its, key: Some(own), .. }] = acks else { return None };
-        let is_own = *its == queue && own.name == key.name && own.scope.meets(key.scope);
-        (is_own && self.level >= Level::V0_7).then_some(own)
-    }
-
     /// Judges one item against its queue.
     fn judge<'a>(
         &self,
-        queue: Option<QueueId>,
+        id: Option<QueueId>,
         pushed: &'a Content,
+        target: &Target<'_>,
         acks: &[Acked],
-        is_child: bool,
     ) -> NewItem<'a> {
         let options = Details::of(pushed).map(|(details, due)| (Box::new(details), due));
+        let queue = id.and_then(|id| self.queues.get(&id));
+        let keeping = options.as_ref().and_then(|(details, _)| match queue {
+            Some(queue) => queue.keeping(details, pushed),
+            None => Keeping::of_item(details, pushed),
+        });
+        let (verdict, is_child) = (Verdict::Stored, target.parent.is_some());
         let mut item = NewItem {
             pushed,
             options,
+            keeping,
             version: None,
-            verdict: Verdict::Stored,
+            verdict,
+            has_no_rivals: false,
             takes_over_key: false,
         };
-        if let Some((key, true)) = item.key().filter(|_| self.level >= Level::V0_5) {
-            item.version = Some(Version { key, topic: pushed.options().topic });
+        let Some((key, replaces)) = item.key() else { return item };
+        if self.is_frozen() {
+            self.judge_frozen(id, &mut item, acks);
+            return item;
         }
-        if queue.zip(item.version.as_ref()).is_some_and(|(id, new)| self.is_stale(id, new, acks)) {
-            item.verdict = Verdict::Skipped;
-        } else if let Some((key, replaces)) = item.key()
-            && let Some((id, queue)) = queue.and_then(|id| self.queues.get_key_value(&id))
-            && queue.is_taken(&key, replaces)
-        {
-            // A sibling is no chain. It comes from a search such as a crawl, which relies on kept keys to end.
-            if let Some(own) = self.own_key(*id, &key, acks).filter(|_| !is_child)
-                && !queue.has_waiting_holder(&key)
+        if let Some((details, _)) = item.options.as_mut().filter(|_| target.is_firing) {
+            let life = Life { is_firing: true, ..Life::NONE };
+            details.flow.get_or_insert_default().life = Some(Box::new(life));
+        }
+        if target.is_firing || is_child && keeping.is_none() {
+            item.has_no_rivals = true;
+            return item;
+        }
+        if replaces && !is_child {
+            item.version = Some(Version { key: key.clone(), topic: pushed.options().topic });
+        }
+        let Some((id, queue)) = id.zip(queue) else { return item };
+        // A sibling is no chain. It comes from a search such as a crawl, which relies on kept keys to end.
+        let acked = acks.iter().filter(|it| it.queue == id && !is_child);
+        let mut own =
+            acked.filter_map(|it| Some((it, it.key.as_ref().filter(|its| its.meets(&key))?)));
+        let is_replaced = |job| queue.record(job).is_some_and(|it| it.life().is_replaced);
+        let is_running = || queue.live_with(&key).next().is_some();
+        item.verdict = match () {
+            // The follow-up of a version that was replaced would end the newer data.
+            () if item.version.as_ref().is_some_and(|it| it.topic.is_none())
+                && own.clone().any(|(it, _)| is_replaced(it.id)) =>
             {
-                item.takes_over_key = *own == key && queue.settings().keeps_acked_keys();
-                return item;
+                Verdict::Skipped
             }
-            let replaced = replaces.then(|| queue.replaceable(&key)).flatten();
-            item.verdict = match (replaced, &item.version) {
-                (None, Some(_))
-                    if self.level >= Level::V0_6 && queue.is_kept_for_versions(&key) =>
-                {
-                    Verdict::Stored
-                }
-                (None, _) => Verdict::Skipped,
-                (Some(id), None) => Verdict::Replaces(id),
-                // Beside an item that it may not replace, it is stored. A skip would lose the newer data.
-                (Some(_), Some(new)) => queue
-                    .versions_before(new, Hold::Waits)
-                    .next()
-                    .filter(|id| {
-                        queue.record(*id).is_some_and(|it| it.holds_group_until().is_none())
-                    })
-                    .map_or(Verdict::Stored, Verdict::Replaces),
-            };
-        }
+            () if planted!(in self.planted, RunningSkipsSend) && !replaces && is_running() => {
+                Verdict::Skipped
+            }
+            () if !queue.is_taken(&key, replaces, keeping) => Verdict::Stored,
+            // A job's own key must not end its chain.
+            () if let Some((_, its)) =
+                own.next().filter(|_| acks.len() == 1 && queue.waiting_holder(&key).is_none()) =>
+            {
+                item.takes_over_key = *its == key && keeping.is_some_and(|it| !it.is_window);
+                Verdict::Stored
+            }
+            // Beside a job that it cannot remove at once, it is stored. A skip would lose the newer data.
+            () if let Some(new) = item.version.as_ref().filter(|_| queue.has_replaceable(&key)) => {
+                queue.unbegun_version(new).map_or(Verdict::Stored, Verdict::Replaces)
+            }
+            () if replaces
+                && queue.is_kept_for_versions(&key, keeping.is_some_and(|it| it.is_window)) =>
+            {
+                Verdict::Stored
+            }
+            () => Verdict::Skipped,
+        };
         item
     }
 }
@@ -202,7 +241,7 @@ fn may_have_rivals(batches: &[NewBatch<'_>]) -> bool {
 fn skip_rivals(batches: &mut [NewBatch<'_>]) {
     let mut stored = BTreeMap::<_, Vec<&mut NewItem<'_>>>::new();
     for NewBatch { target, items, .. } in batches {
-        for item in items.iter_mut().filter(|item| !item.is_skipped()) {
+        for item in items.iter_mut().filter(|item| !item.is_skipped() && !item.has_no_rivals) {
             let Some((Key { name, scope }, replaces)) = item.key() else { continue };
             let earlier = stored.entry((name, target.name)).or_default();
             // Whether an earlier item has `replace`, if it is a rival.

@@ -14,6 +14,21 @@ impl Queues {
         }
     }
 
+    /// A job's live and dead children, by queue and id.
+    pub(in crate::core::jobs::queue) fn children_after(
+        &self,
+        parent: Link,
+        after: Link,
+    ) -> impl Iterator<Item = Link> {
+        self.untold.queues_of(parent, after.queue).flat_map(move |queue| {
+            let first = if queue == after.queue { after.id.saturating_add(1) } else { 0 };
+            let flows = self.queues.get(&queue).and_then(|it| it.flows());
+            let rest =
+                flows.into_iter().flat_map(move |it| it.children.iter_from(&(parent, first)));
+            rest.map_while(move |((its, id), ())| (its == parent).then_some(Link { queue, id }))
+        })
+    }
+
     /// The one place that changes the counts of parents. That never ends a parent, so it goes no further up.
     pub(super) fn tell_parents(&mut self) {
         while let Some((Link { queue, id }, shift)) = self.untold.take_shift() {

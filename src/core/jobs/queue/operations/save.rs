@@ -73,7 +73,12 @@ impl Queues {
         self.change(job.queue, |queue, shared| {
             long_body.into_iter().for_each(|(stub, body)| shared.bodies.add(stub, body));
             queue.with_work(|work, ready| {
-                work.change(ready, job.id, |record| keep(record, save, &after));
+                work.change(ready, job.id, |record| {
+                    keep(record, save, &after);
+                    if !shared.is_frozen {
+                        note_progress(record, save);
+                    }
+                });
                 work.flows.get_or_insert_default().drop_results(job.id, dropped);
             });
             // Progress can come many times a second, and would push all else out of the journal.
@@ -155,4 +160,13 @@ fn keep(record: &mut ItemRecord, save: &Save, saved: &Saved) {
     let mut saved = Saved { wait: None, ..saved.clone() };
     saved.mailbox.iter_mut().filter(|_| save.waits()).for_each(|mailbox| mailbox.wait = None);
     record.flow_mut().saved = Some(Box::new(saved));
+}
+
+/// A wait for some of its children is a part of a spawn.
+fn note_progress(record: &mut ItemRecord, save: &Save) {
+    let goes_on = save.finished_step || save.wait == Some(0) || save.uses_signals();
+    record.change_life(|life| {
+        life.has_just_spawned = !goes_on && (life.has_just_spawned || !save.children.is_empty());
+        life.gives_up_at = if goes_on { 0 } else { life.gives_up_at };
+    });
 }

@@ -1,27 +1,22 @@
 //! Schedules. Replicas find their times and send them in `Fire`; the state only makes sure that each time fires once.
 
-use crate::core::jobs::queue::admission::arrivals::Leeway;
-use crate::core::jobs::queue::items::item_record::ItemRecord;
+use std::iter::once;
+
+use super::new_items::Target;
 use crate::core::jobs::queue::items::scopes::Key;
-use crate::core::jobs::queue::items::stall::Stall;
 use crate::core::jobs::queue::size::Size;
 use crate::core::jobs::queue::state::Queues;
 use crate::core::jobs::queue::tables::schedules::Stored;
-use crate::model::operation::work::job_event::EventKind;
+use crate::core::planted::planted;
 use crate::model::operation::work::limits::{MAX_ANSWER, MAX_SCHEDULES};
-use crate::model::operation::work::{
-    Content, ItemAction, ItemOptions, JobReply, Link, Occurrence, Schedule, Selection, Skips,
-    State, StateSet,
-};
+use crate::model::operation::work::{Content, ItemOptions, JobReply, Occurrence, Schedule, Skips};
 use crate::model::operation::{Name, QueueId, Rejection, Resource, prefix_of};
 use crate::model::types::Level;
 
 /// How long a schedule waits after its item was refused, in milliseconds.
 const TRY_AGAIN: u64 = 60_000;
-/// How many jobs with its key a schedule looks at.
-const MOST_HOLDERS: usize = 16;
 
-fn key_of(options: &ItemOptions) -> Option<Key> {
+pub(in crate::core::jobs::queue) fn key_of(options: &ItemOptions) -> Option<Key> {
     Some(Key::new(options.key.as_deref()?, options.key_scope.as_deref()))
 }
 
@@ -83,14 +78,15 @@ impl Queues {
             let item = &schedule.item;
             let options = ItemOptions { due_time: Some(at), ..item.options() };
             let items = [Content::with_options(now, &options, item.headers(), item.body())];
-            if let Some(key) = key_of(&options) {
-                self.cancel_misfits(&queue, &key, item);
-                self.free_for_firing(id, &key);
-            }
-            let overlaps = key_of(&options).is_some_and(|key| self.has_flow_with(id, &key));
-            match (!overlaps)
-                .then(|| self.store(&[], std::iter::once((&*queue, &items[..])), Leeway::None))
-            {
+            let key = key_of(&options);
+            let is_skipped = key.is_some_and(|key| match self.is_frozen() {
+                true => self.skips_firing_frozen((id, &queue), &key, item),
+                false => self.skips_firing(id, &key),
+            });
+            let target = Target { is_firing: true, ..Target::of(0, &queue, &items) };
+            let stored =
+                (!is_skipped).then(|| self.store_all(&[], once(target), self.bodies.last()));
+            match stored {
                 // A jump of a test's clock would stop for each minute.
                 Some(Err(_)) if self.is_test() => {
                     return self.schedules.put(id, schedule, next.time);
@@ -99,7 +95,9 @@ impl Queues {
                     let latest = if schedule.is_interval() { next.time } else { u64::MAX };
                     return self.schedules.put(id, schedule, latest.min(now + TRY_AGAIN));
                 }
-                Some(Ok(JobReply::Pushed { .. })) => self.note(id, |events| events.fired += 1),
+                Some(Ok(outcome)) if outcome.ids.skipped == 0 => {
+                    self.note(id, |events| events.fired += 1)
+                }
                 _ if self.level >= Level::V0_4 => {
                     let (count, last_pushed) = (schedule.skips.count + 1, schedule.last_pushed());
                     schedule.skips = Skips { count, last: at, last_pushed };
@@ -114,65 +112,13 @@ impl Queues {
         );
     }
 
-    /// A deploy or a rollback has changed a schedule's arguments, and no worker takes its earlier job. That job would hold the
-    /// key and the group for a day. A flow stays, because the new job would repeat its steps.
-    fn cancel_misfits(&mut self, name: &str, key: &Key, new: &Content) {
-        let Some((_, queue)) = self.named_queue(name).ok().filter(|_| self.level >= Level::V0_6)
-        else {
-            return;
-        };
-        let is_misfit = |it: &ItemRecord| {
-            let old = it.value.content();
-            // A long body is not in memory.
-            let differs = match old.stub() {
-                Some(_) => old.payload_len() != new.payload_len(),
-                None => old.body() != new.body(),
-            };
-            it.state() != State::Leased
-                && it.stall() == Some(Stall::OtherCode)
-                && it.flow().is_none()
-                && differs
-        };
-        let holders = queue.live_with(key).take(MOST_HOLDERS);
-        let ids = holders.filter(|id| queue.record(*id).is_some_and(|it| is_misfit(&it))).collect();
-        let selection = Selection { ids, states: StateSet::default(), before_lease: 0 };
-        drop(self.change_items(name, ItemAction::Cancel, &selection));
-    }
-
-    /// All firings have one key. If it stayed kept once its job has ended, the schedule would fire only once in that time.
-    fn free_for_firing(&mut self, id: QueueId, key: &Key) {
-        let queue = self.queues.get(&id).filter(|it| it.settings().key_time() > 0);
-        if self.level >= Level::V0_6 && queue.is_some_and(|it| it.live_with(key).next().is_none()) {
-            self.change(id, |queue, _| queue.with_work(|work, _| work.indexes.free_key(key)));
-        }
-    }
-
-    /// Whether a flow has begun with this key. It frees its group while it waits, so only this keeps a schedule's flows apart.
-    fn has_flow_with(&self, id: QueueId, key: &Key) -> bool {
-        let Some(queue) = self.queues.get(&id).filter(|_| self.level >= Level::V0_6) else {
-            return false;
-        };
-        let mut holders = queue.live_with(key).take(MOST_HOLDERS);
-        holders.any(|id| queue.if_saved(id, |it| Some(it.resumes())) == Some(true))
-    }
-
-    /// A job begins to wait. If its schedule has fired again before it first saved, that firing must not run beside it.
-    pub(super) fn skip_overlapping_firing(&mut self, job: Link) {
-        let firing = || {
-            let queue = self.queues.get(&job.queue).filter(|_| self.level >= Level::V0_6)?;
-            let key = queue.record(job.id)?.scoped_key()?;
-            let later = queue.live_with(&key).take(MOST_HOLDERS).find(|id| *id > job.id)?;
-            let record = queue.record(later).filter(|it| it.lease == 0 && it.flow().is_none())?;
-            let time = record.value.content().options().due_time?;
-            let mut schedules = self.schedules.of(job.queue, "").map(|it| &it.schedule);
-            let key = record.scoped_key();
-            schedules
-                .any(|it| it.last_pushed() == time && key_of(&it.item.options()) == key)
-                .then_some(later)
-        };
-        if let Some(id) = firing() {
-            self.remove_items(job.queue, &[id], EventKind::Replaced);
-        }
+    /// Only the previous firing skips one, and only until it begins. So nothing else can stop a schedule in silence.
+    fn skips_firing(&self, id: QueueId, key: &Key) -> bool {
+        self.queues.get(&id).is_some_and(|queue| {
+            let has_turn = || queue.keys().and_then(|keys| keys.turn_of(key)).is_some();
+            queue.waiting_firing(key).is_some()
+                || planted!(in self.planted, FlowSkipsFiring) && has_turn()
+        })
     }
 
     /// All schedules in the order in which they are tried: that time in milliseconds since 1970, the version, the schedule.

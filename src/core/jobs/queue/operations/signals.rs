@@ -1,16 +1,15 @@
 //! A job gets a signal.
 
 use crate::core::jobs::queue::admission::flows::Stage;
-use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::item_record::ItemRecord;
 use crate::core::jobs::queue::items::scopes::Key;
 use crate::core::jobs::queue::items::value::Value;
 use crate::core::jobs::queue::size::Size;
 use crate::core::jobs::queue::state::Queues;
 use crate::core::planted::planted;
-use crate::model::operation::Rejection;
 use crate::model::operation::work::job_event::EventKind;
-use crate::model::operation::work::{By, JobReply, Signal, State};
+use crate::model::operation::work::{By, JobReply, Link, Signal, State};
+use crate::model::operation::{QueueId, Rejection};
 
 impl Queues {
     /// See `JobOp::Signal`.
@@ -20,11 +19,23 @@ impl Queues {
         by: &By,
         signal: &Signal,
     ) -> Result<JobReply, Rejection> {
-        let (queue_id, queue) = self.named_queue(name)?;
-        let id = queue.target_of(by)?;
+        let (home, queue) = self.named_queue(name)?;
+        let Link { queue: queue_id, id } = match self.is_frozen() {
+            true => Link { queue: home, id: queue.signalled_frozen(by)? },
+            false => self.signalled(home, by)?,
+        };
+        let queue = self.queues.get(&queue_id).ok_or(Rejection::ItemNotFound)?;
         let record = queue.record(id);
         let mut saved = record.as_deref().and_then(ItemRecord::saved).cloned().unwrap_or_default();
-        saved.settle_in(queue_id);
+        let known_as = record
+            .as_deref()
+            .and_then(ItemRecord::source)
+            .filter(|_| queue_id != home)
+            .map_or(id, |it| it.id);
+        // What a letter has saved counts again at home, and this signal with it.
+        if queue_id == home || saved.home.is_none() {
+            saved.settle_in(home);
+        }
         let mailbox = saved.mailbox.get_or_insert_default();
         if !mailbox.has_room_for(signal) {
             return Err(Rejection::SignalsFull);
@@ -49,32 +60,35 @@ impl Queues {
                 shared.recorder.of_item(EventKind::Woken, queue, id);
             }
         });
-        Ok(JobReply::Signalled(id, ends_wait))
+        Ok(JobReply::Signalled(known_as, ends_wait))
     }
-}
 
-impl StoredQueue {
-    /// The id of the job that a signal is for.
-    fn target_of(&self, by: &By) -> Result<u64, Rejection> {
-        match by {
-            By::Id(id) => match self.state_of(*id) {
-                Some((State::Dead, _)) => Err(Rejection::JobDead),
-                Some(_)
-                    if !matches!(self.ready().plain_runs().get(*id), Some(Value::Integer(_))) =>
-                {
-                    Ok(*id)
-                }
-                _ => Err(Rejection::ItemNotFound),
-            },
-            _ => {
-                match *Vec::from_iter(Key::of(by).iter().flat_map(|it| self.live_with(it)).take(2))
-                {
-                    [id] => Ok(id),
-                    [] if self.find(by, 0).is_some() => Err(Rejection::JobDead),
-                    [] => Err(Rejection::ItemNotFound),
-                    _ => Err(Rejection::KeyAmbiguous),
-                }
+    /// The job that a signal is for: the oldest live one, or else the dead one that a plain retry would take.
+    fn signalled(&self, id: QueueId, by: &By) -> Result<Link, Rejection> {
+        let queue = self.queues.get(&id).ok_or(Rejection::NameNotFound)?;
+        let live = match by {
+            By::Id(job) => {
+                let is_integer =
+                    matches!(queue.ready().plain_runs().get(*job), Some(Value::Integer(_)));
+                queue
+                    .state_of(*job)
+                    .filter(|(state, _)| *state != State::Dead && !is_integer)
+                    .map(|_| *job)
             }
+            // A version that is replaced would end as soon as it waits.
+            _ => Key::of(by).and_then(|key| {
+                let order = |job: &u64| {
+                    queue.record(*job).map(|it| (it.life().is_replaced, it.first_id(*job)))
+                };
+                queue.oldest_with(&key).min_by_key(order)
+            }),
+        };
+        if let Some(job) = live {
+            return Ok(Link { queue: id, id: job });
         }
+        let is_seen = |job: &Link| job.queue == id || !planted!(in self.planted, LetterNotFound);
+        let mut dead = self.dead_jobs(id, by).into_iter().filter(is_seen).peekable();
+        dead.peek().ok_or(Rejection::ItemNotFound)?;
+        dead.find(|job| self.is_plainly_retried(*job)).ok_or(Rejection::JobDead)
     }
 }

@@ -11,7 +11,7 @@ use crate::core::jobs::queue::admission::quotas::Arrival;
 use crate::core::jobs::queue::bodies::Bodies;
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::flows::{Fate, Shift};
-use crate::core::jobs::queue::items::keys::Kept;
+use crate::core::jobs::queue::items::kept_keys::Kept;
 use crate::core::jobs::queue::size::Size;
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::job_event::EventKind;
@@ -133,7 +133,10 @@ impl Queues {
             self.remove_items(queue, &[item], EventKind::Replaced);
         }
         for (queue, version) in plan.iter().flat_map(|batch| batch.new.versions()) {
-            self.outdate(queue, version);
+            match self.is_frozen() {
+                true => self.outdate(queue, version),
+                false => self.end_versions(queue, version),
+            }
         }
         let (mut outcome, mut skipped) = (Outcome::default(), Vec::new());
         let items =
@@ -193,7 +196,6 @@ impl Queues {
         let plan = |new: NewBatch<'a>| {
             let (mut all, mut load) = (Vec::with_capacity(new.items.len()), Load::default());
             let queue = new.queue.and_then(|id| self.queues.get(&id));
-            let has_window = queue.is_some_and(|queue| queue.settings().key_window > 0);
             for (index, item) in new.items.iter().enumerate().filter(|(_, it)| !it.is_skipped()) {
                 let shared = new.target.shared.and_then(|all| all.get(index)).cloned();
                 let kept = shared.unwrap_or_else(|| self.reduce(item.pushed, &mut last_body));
@@ -201,7 +203,8 @@ impl Queues {
                 if let Some((details, _)) = &item.options {
                     size += details.options_size();
                     size += self.size_of_new_group(new.queue, details.group.as_ref(), some_leave);
-                    let key = has_window.then(|| details.scoped_key()).flatten();
+                    let key =
+                        item.keeping.filter(|it| it.is_window).and_then(|_| details.scoped_key());
                     size += key.map(|key| key.kept_size(true)).unwrap_or_default();
                 }
                 load += Load { items: 1, size };
@@ -293,7 +296,7 @@ impl Queues {
         let id = id.unwrap_or_else(|| self.make(Name::from(new.target.name)));
         self.note(id, |events| events.pushed += load.items);
         let (how, now) = ((self.least_id, self.admission().saves_runs()), self.now());
-        let is_of_0_6 = self.level >= Level::V0_6;
+        let (is_of_0_6, parent) = (self.level >= Level::V0_6, new.target.parent);
         let first = self.change(id, |queue, shared| {
             let items = new.items.into_iter().filter(|item| !item.is_skipped());
             let ids = items.zip(kept).map(|(mut item, mut kept)| {
@@ -311,15 +314,11 @@ impl Queues {
                 let task = item.pushed.task();
                 queue.tasks_mut().enter((id, state), task, &mut kept, for_tasks);
                 shared.recorder.pushed(&queue.name, (id, state), (item.pushed, task), details);
-                if let Some((key, replaces)) =
-                    item.key().filter(|_| queue.settings().key_window > 0)
+                if let Some(window) = item.keeping.filter(|it| it.is_window)
+                    && let Some((key, replaces)) = item.key()
                 {
-                    queue.open_window(Kept {
-                        key,
-                        tick: now.clock,
-                        id,
-                        replaces: replaces && is_of_0_6,
-                    });
+                    let (tick, replaces) = (window.tick(now.clock), replaces && is_of_0_6);
+                    queue.keep(Kept { key, tick, id, replaces });
                 }
                 if let Some(parent) = new.target.parent {
                     let (details, _) = item.options.get_or_insert_default();
@@ -328,13 +327,16 @@ impl Queues {
                 }
                 let can_follow = item.options.as_ref().is_some_and(|(it, _)| it.key.is_some());
                 let id = queue.push_content(kept, item.options, how);
-                if can_follow {
+                if can_follow && now.is_frozen() {
                     queue.with_work(|work, ready| work.hold_behind_flow(ready, id, now));
                 }
                 id
             });
             ids.min()
         });
+        if let Some((parent, first)) = parent.zip(first.flatten()) {
+            self.meet_parent(parent, id, first..first + load.items);
+        }
         first.flatten().unwrap_or(0)
     }
 }

@@ -7,12 +7,12 @@ use super::timers::first_until;
 use crate::core::jobs::queue::admission::arrivals::Leeway;
 use crate::core::jobs::queue::events::ledger::{Declared, Ledger, Left, Listed};
 use crate::core::jobs::queue::items::details::Details;
-use crate::core::jobs::queue::items::item_record::{BY_CALENDAR, ItemState, calendar_time, end_of};
+use crate::core::jobs::queue::items::item_record::{ItemState, calendar_time, end_of};
 use crate::core::jobs::queue::items::{Lease, StoredQueue};
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::limits::MAX_ANSWER;
 use crate::model::operation::work::{
-    Content, Item, ItemOptions, JobOp, Mailbox, Publication, State, TopicPattern,
+    Content, Handled, Item, ItemOptions, JobOp, Link, Mailbox, Publication, State, TopicPattern,
 };
 use crate::model::operation::{Name, QueueId};
 
@@ -65,7 +65,7 @@ impl Queues {
     /// Does all that is due, and all that a cluster would do within its next ticks.
     pub(crate) fn catch_up(&mut self) {
         self.end_all_due();
-        self.end_holds();
+        self.end_stops();
         self.end_all_due();
     }
 
@@ -78,31 +78,27 @@ impl Queues {
             self.end_due_by(tick);
             self.reach(time);
             self.note_deleted_children();
-            self.tell_parents();
+            self.go_on_walking();
             let is_due = [&self.due, &self.cleanings].map(|it| first_until(it, tick).is_some());
             if is_due == [false; 2]
                 && self.next_timer().is_none_or(|next| next > time)
                 && !self.untold.has_deleted()
+                && self.agenda.is_empty()
             {
                 return;
             }
         }
     }
 
-    /// A cancelled job has stopped at once. A job that waits for another one looks again now, and not with a later tick.
-    fn end_holds(&mut self) {
-        let until = end_of(self.clock, 0);
+    /// A cancelled job has stopped at once.
+    fn end_stops(&mut self) {
         for id in Vec::from_iter(self.due.iter().map(|(_, id)| *id)) {
             self.change(id, |queue, shared| {
-                while let Some((_, job)) = queue.work()?.indexes.dead.first_stopping() {
+                while let Some((_, job)) =
+                    queue.work().and_then(|it| it.indexes.dead.first_stopping())
+                {
                     queue.end_stop(job, shared);
                 }
-                queue.with_work(|work, ready| {
-                    let held = work.indexes.delayed.keys().take_while(|it| it.0 < BY_CALENDAR);
-                    for (_, job) in Vec::from_iter(held) {
-                        work.put(ready, job, ItemState::Delayed { until });
-                    }
-                })
             });
         }
     }
@@ -162,21 +158,20 @@ impl Queues {
         let mut dead = if new.is_empty() { Vec::new() } else { ledger.jobs_of(&queue.name) };
         dead.retain(|job| {
             let task = queue.work().and_then(|work| work.handled_task(queue.ready(), *job));
-            task.is_some_and(|task| new.contains(&task))
+            task.is_some_and(|task| new.contains(&&*task))
+                && queue.record(*job).is_some_and(|it| {
+                    matches!(it.life().handler, Handled::Unknown | Handled::Absent)
+                })
                 && matches!(queue.state_of(*job), Some((State::Dead, _)))
         });
-        self.change(id, |queue, _| {
-            queue.with_work(|work, ready| {
-                for job in dead {
-                    work.change(ready, job, |record| {
-                        record.flow_mut().owes_handler = true;
-                        if let ItemState::Dead { waits, .. } = &mut record.state {
-                            *waits = true;
-                        }
-                    });
-                }
-            })
-        })?
+        for job in dead {
+            self.change(id, |queue, _| {
+                queue.change_record(job, |it| it.flow_mut().owes_handler = true)
+            });
+            self.advance(Link { queue: id, id: job });
+        }
+        self.go_on();
+        Some(())
     }
 
     /// The queues with these names, at which a worker asks now.
@@ -216,6 +211,13 @@ impl Queues {
     /// Leases the next job of these queues: by priority, and then by the time since which it has waited.
     pub(crate) fn take_next(&mut self, names: &[Box<str>]) -> Option<Item> {
         let ids = self.used(names);
+        for id in &ids {
+            self.change(
+                *id,
+                |queue, _| while queue.first().is_some_and(|(job, _)| queue.block(job)) {},
+            );
+        }
+        self.go_on();
         let firsts = ids.into_iter().filter_map(|id| {
             let queue = self.queues.get(&id).filter(|queue| queue.allowance() > 0)?;
             let (job, _) = queue.first()?;
@@ -240,6 +242,8 @@ impl Queues {
                 .is_some(),
             false => queue.end_delay(job) || matches!(queue.state_of(job), Some((State::Ready, _))),
         })?;
+        let can_run = can_run && !self.change(id, |queue, _| queue.block(job))?;
+        self.go_on();
         can_run.then(|| self.take(id, job))?
     }
 
@@ -249,13 +253,15 @@ impl Queues {
         let (lease, now) = (Lease { number, seconds: None, worker: None, time: 0 }, self.now());
         let mut taken = None;
         self.serve(id, |queue, shared| {
+            let dead_checkpoint = queue.dead_checkpoint(job);
             let item = queue.hand_out(job, &lease, now, shared.leases)?;
             shared.leases.insert(number, (id, job));
             shared.recorder.ledger.as_mut()?.end_turn(&queue.name, job);
             let max_attempts = queue.work().map(|work| work.most_attempts(queue.ready(), job));
-            taken.replace(Item { max_attempts, ..item })
+            taken.replace(Item { max_attempts, dead_checkpoint, ..item })
         });
         self.last_lease = number;
+        self.go_on();
         taken
     }
 

@@ -7,14 +7,15 @@
 //! So from [`Level::V0_5`] on, cleaning has a budget of its own, and the clock does not wait for it.
 
 use crate::core::jobs::queue::items::deadlines::End;
-use crate::core::jobs::queue::items::item_record::ItemState;
+use crate::core::jobs::queue::items::item_record::ItemRecord;
 use crate::core::jobs::queue::items::ready_list::ReadyList;
 use crate::core::jobs::queue::items::work_state::WorkState;
 use crate::core::jobs::queue::items::{Now, StoredQueue};
 use crate::core::jobs::queue::state::Queues;
 use crate::core::jobs::queue::tables::rankings::Ranking;
 use crate::core::planted::{planted, planted_panic};
-use crate::model::operation::work::job_event::{EventKind, KEEP_DEAD};
+use crate::model::operation::work::Leaving;
+use crate::model::operation::work::job_event::EventKind;
 use crate::model::operation::work::limits::MAX_TOUCHED;
 use crate::model::operation::{Name, QueueId};
 use crate::model::types::Level;
@@ -48,6 +49,7 @@ impl Queues {
             self.clock += 1;
             self.pass_on_waiting();
             self.end_due();
+            self.go_on_walking();
         }
     }
 
@@ -55,6 +57,7 @@ impl Queues {
     pub(super) fn sweep(&mut self, at: u64) {
         if at == self.clock {
             self.end_due();
+            self.go_on_walking();
         }
     }
 
@@ -86,7 +89,10 @@ impl Queues {
             }
             let Some(work) = self.queues.get(&id).and_then(StoredQueue::work) else { return };
             if let (_, End::Dead(item)) = next {
-                self.remove_dead(id, item);
+                match self.is_frozen() {
+                    true => self.remove_dead(id, item),
+                    false => drop(self.remove_jobs(id, &[item], Leaving::KeptLongEnough)),
+                }
             } else if let (_, End::Stop(item)) = next {
                 self.change(id, |queue, shared| queue.end_stop(item, shared));
             } else if let (_, End::Result) = next {
@@ -128,18 +134,6 @@ impl Queues {
         }
     }
 
-    /// `keep_dead` is over for a job. It begins again if the job's handler still waits for memory.
-    fn remove_dead(&mut self, id: QueueId, item: u64) {
-        if self.send_handler(id, item).is_err() {
-            let state = ItemState::Dead { since: self.clock, waits: true, stop: None };
-            self.change(id, |queue, _| queue.with_work(|work, ready| work.put(ready, item, state)));
-            return;
-        }
-        self.recorder.cause = KEEP_DEAD;
-        self.remove_items(id, &[item], EventKind::Removed);
-        self.recorder.cause = "";
-    }
-
     /// The calendar shows this, in milliseconds since 1970.
     pub(super) fn reach(&mut self, calendar: u64) {
         let now = self.now();
@@ -147,7 +141,7 @@ impl Queues {
             let Some(id) = first_until(&self.timers, calendar) else {
                 // Removals can be late, so a queue with millions of old items holds up no timer.
                 let Some(id) = first_until(&self.removals, calendar) else { return };
-                self.remove_oldest(id);
+                self.remove_oldest(id, calendar);
                 continue;
             };
             let ended = self.change(id, |queue, shared| {
@@ -162,10 +156,27 @@ impl Queues {
         }
     }
 
-    fn remove_oldest(&mut self, id: QueueId) {
-        if let Some((_, item)) = self.queues.get(&id).and_then(StoredQueue::next_removal) {
-            self.remove_items(id, &[item], EventKind::Expired);
-            self.note(id, |events| events.expired += 1);
+    fn remove_oldest(&mut self, id: QueueId, calendar: u64) {
+        let Some(queue) = self.queues.get(&id) else { return };
+        let Some((_, item)) = queue.next_removal() else { return };
+        // No death knows the calendar, so a handler's age counts from here.
+        if queue.record(item).is_some_and(|it| it.life().ages_from == Some(0)) {
+            let stamp = |record: &mut ItemRecord| {
+                record.change_life(|it| it.ages_from = Some(calendar.max(1)))
+            };
+            self.change(id, |queue, _| queue.change_record(item, stamp));
+            return;
+        }
+        let expired = self.remove_jobs(id, &[item], Leaving::Aged) as u64;
+        self.note(id, |events| events.expired += expired);
+        // Later jobs must not wait for one that is not settled.
+        if self
+            .queues
+            .get(&id)
+            .and_then(StoredQueue::removal_of_oldest)
+            .is_some_and(|(_, it)| it == item)
+        {
+            self.change(id, |queue, _| queue.with_work(|work, _| work.aged_through = item));
         }
     }
 
@@ -180,12 +191,14 @@ impl Queues {
             || !self.letters.is_empty()
             || !self.cleanings.is_empty()
             || self.untold.has_deleted()
+            || !self.agenda.is_empty()
     }
 
     /// Whether the tick of something has come that no operation has ended yet.
-    pub(crate) fn is_overdue(&self) -> bool {
+    pub fn is_overdue(&self) -> bool {
         [&self.due, &self.cleanings].into_iter().any(|it| first_until(it, self.clock).is_some())
             || self.untold.has_deleted()
+            || !self.agenda.is_empty()
     }
 
     /// Whether the next tick has to wait for some of that.

@@ -1,9 +1,10 @@
-//! The parts of flows that no record has: results, and the children of deleted queues.
+//! The parts of flows that no record has: results, the children of deleted queues, and the agenda.
 
 use super::queues::{content, counted, encode_content, small};
-use super::{DELETED_CHILDREN, Each, FULL, RESULTS};
+use super::{AGED, AGENDA, DELETED_CHILDREN, Each, FULL, RESULTS};
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::state::Queues;
+use crate::core::jobs::queue::tables::agenda::Entry;
 use crate::model::codec::{Malformed, Reader, Writer};
 use crate::model::operation::work::{Content, Link};
 
@@ -34,7 +35,46 @@ pub(super) fn encode_results<E>(queue: &StoredQueue, each: Each<'_, E>) -> Resul
     })
 }
 
+pub(super) fn encode_aged<E>(queue: &StoredQueue, each: Each<'_, E>) -> Result<(), E> {
+    let through = queue.work().map(|work| work.aged_through).filter(|id| *id > 0);
+    encode_rows(AGED, through.into_iter(), each, |id, writer| writer.varint(id))
+}
+
 impl Queues {
+    pub(super) fn take_aged(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
+        let through = counted(reader)?;
+        self.fill_last(|_, queue, _| {
+            let fits = (1..queue.ready().next_id()).contains(&through);
+            let kept = fits.then(|| queue.with_work(|work, _| work.aged_through = through));
+            kept.flatten().ok_or(Malformed("max_age has passed a job that cannot be"))
+        })
+    }
+
+    pub(super) fn encode_agenda<E>(&self, each: Each<'_, E>) -> Result<(), E> {
+        encode_rows(AGENDA, self.agenda.entries(), each, |(job, entry), writer| {
+            job.encode(writer);
+            writer.bool(matches!(entry, Entry::Walk(_)));
+            match entry {
+                Entry::Look(walks) => writer.bool(walks),
+                Entry::Walk(after) => after.encode(writer),
+            }
+        })
+    }
+
+    pub(super) fn take_agenda(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
+        while !reader.is_empty() {
+            let job = Link::decode(reader)?;
+            let entry = match reader.bool()? {
+                true => Entry::Walk(Link::decode(reader)?),
+                false => Entry::Look(reader.bool()?),
+            };
+            if !self.agenda.restore(job, entry) {
+                return Err(Malformed("a job is on the agenda twice"));
+            }
+        }
+        Ok(())
+    }
+
     pub(super) fn encode_deleted_children<E>(&self, each: Each<'_, E>) -> Result<(), E> {
         encode_rows(
             DELETED_CHILDREN,

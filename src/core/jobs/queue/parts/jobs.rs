@@ -3,7 +3,7 @@
 use super::queues::counted;
 use super::{Each, KEPT_KEY, QUOTA, SCHEDULE, SUBSCRIPTION, TASK, TEXTS, text, unsigned};
 use crate::core::jobs::queue::items::StoredQueue;
-use crate::core::jobs::queue::items::keys::Kept;
+use crate::core::jobs::queue::items::kept_keys::Kept;
 use crate::core::jobs::queue::items::scopes::{Key, Scope};
 use crate::core::jobs::queue::state::Queues;
 use crate::core::jobs::queue::tables::schedules::Stored;
@@ -41,7 +41,8 @@ impl Queues {
             each(part)?;
         }
         let keys = queue.work().and_then(|work| work.indexes.keys());
-        for Kept { key, tick, id: item, replaces } in keys.into_iter().flat_map(|keys| keys.kept())
+        for Kept { key, tick, id: item, replaces } in
+            keys.into_iter().flat_map(|keys| keys.kept.iter())
         {
             part.clear();
             let mut writer = Writer::new(part);
@@ -120,7 +121,7 @@ impl Queues {
         let kept = Kept { key: Key { name, scope }, tick, id, replaces };
         self.fill_last(|_, queue, _| {
             let kept = queue.with_work(|work, _| {
-                work.indexes.of_options.get_or_insert_default().keys.keep(kept);
+                work.indexes.of_options.get_or_insert_default().keys.kept.keep(kept);
             });
             kept.ok_or(Malformed("a queue without settings keeps a key"))
         })

@@ -22,12 +22,14 @@
 //!               A job in a flow begins with 0 | flow, before its id.
 //! records  14 | records, each with its length, to the end of the part; from level 3 on       likewise
 //! results  21 | parent's id, number and content of each, to the end of the part              likewise, after its records
+//! aged     24 | the id up to which `max_age` has cancelled jobs that are still there         likewise
 //! rates    30 | era | era, name, hand-outs left and slots of each group that holds any       likewise
 //! texts    16 | dead queue, annotations and handlers, as changes                            likewise
 //! key      11 | tick from which it is kept | key | its item's id, if a window keeps it      likewise
 //! schedule 12 | version | next try | schedule | skips, if any                               likewise
 //! topics   15 | pattern | is lossy: a subscription                                          likewise
 //! deleted  22 | deleted queue, parent, live and dead children of each, to the end of the part
+//! agenda   25 | job, is a walk, and its last child or whether one must begin; of each, to the end of the part
 //! one-time 17 | sequence, key, first id and skipped items of each push, to the end of the part
 //! upload    9 | origin | upload | bytes, to the end of the part
 //! tally    19 | see `service/compare/part.rs`; no backup has it
@@ -85,6 +87,8 @@ const TASK: u8 = 20;
 const RESULTS: u8 = 21;
 const DELETED_CHILDREN: u8 = 22;
 const QUOTA: u8 = 23;
+const AGED: u8 = 24;
+const AGENDA: u8 = 25;
 const GROUP_RATE: u8 = 30;
 
 /// No sequence or id is as great: the next one is counted in 64 bits.
@@ -180,10 +184,12 @@ impl Queues {
             }
             encode_records(queue, self.level, &mut part, each)?;
             flows::encode_results(queue, each)?;
+            flows::encode_aged(queue, each)?;
             group_rate::encode(queue, &mut part, each)?;
             self.encode_besides_items((*id, queue), &mut part, each)?;
         }
         self.encode_deleted_children(each)?;
+        self.encode_agenda(each)?;
         for client in self.requests.records() {
             part.clear();
             part.push(CLIENT);
@@ -235,6 +241,8 @@ impl Queues {
             RESULTS if self.level >= Level::V0_5 => self.take_results(reader)?,
             DELETED_CHILDREN if self.level >= Level::V0_5 => self.take_deleted_children(reader)?,
             GROUP_RATE if self.level >= Level::V0_5 => self.take_group_rate(reader)?,
+            AGED if !self.is_frozen() => self.take_aged(reader)?,
+            AGENDA if !self.is_frozen() => self.take_agenda(reader)?,
             QUOTA => self.take_quota(reader)?,
             TEXTS => self.take_texts(reader)?,
             ONE_TIME => self.requests.one_time.take_part(reader, self.sequence)?,
@@ -357,6 +365,7 @@ impl Queues {
         let filled =
             last.and_then(|id| self.change(id, |queue, shared| fill(id, queue, shared.leases)));
         self.untold.forget_shifts();
+        self.news.clear();
         filled.ok_or(Malformed("items are of no queue"))?
     }
 

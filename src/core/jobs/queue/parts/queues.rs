@@ -305,7 +305,7 @@ pub(super) fn decode_record(
         ItemRecord { value, lease, seconds, attempts, place, state, error, details: None };
     let turn = decode_details(&mut record, reader)?;
     flow.into_iter().for_each(|flow| *record.flow_mut() = flow);
-    if state == ItemState::Waiting && !record.must_wait()
+    if state == ItemState::Waiting && !record.must_wait() && !record.life().is_blocked
         || record.saved().is_some_and(|it| it.last_result >= MOST)
     {
         return Err(Malformed("a job contradicts what it has saved"));

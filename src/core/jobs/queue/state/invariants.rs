@@ -74,6 +74,7 @@ impl Queues {
     /// A parent counts the live and the dead children that exist. Those of deleted queues count until it is told.
     fn check_parents(&self) {
         assert!(!self.untold.has_shifts(), "parents have learnt of each change");
+        assert!(self.news.is_empty(), "all news are on the agenda");
         let with_flows = || self.queues.iter().filter_map(|(id, it)| Some((*id, it, it.flows()?)));
         let mut children = BTreeMap::<Link, (u64, u64)>::new();
         let mut add = |parent, (live, dead): (u32, u32)| {

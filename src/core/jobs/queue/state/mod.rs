@@ -29,11 +29,13 @@ use super::digest::Digest;
 use super::events::activity::{ItemEvents, Noted};
 use super::events::recorder::Recorder;
 use super::items::leases::Leases;
+use super::items::life::news::News;
 use super::items::slots::Taken;
 use super::items::{Now, StoredQueue};
 use super::limits::Limits;
 use super::requests::Requests;
 use super::size::Size;
+use super::tables::agenda::Agenda;
 use super::tables::holdings::Holdings;
 use super::tables::queues::QueueTable;
 use super::tables::quotas::Quotas;
@@ -46,6 +48,7 @@ use super::tables::uploads::Uploads;
 use crate::core::jobs::tree::Tree;
 use crate::core::planted::PlantedBug;
 use crate::model::codec::Malformed;
+use crate::model::operation::work::Link;
 use crate::model::operation::{Name, Operation, QueueId, Rejection, RequestName, integer};
 use crate::model::types::{Level, Member, ViewNumber};
 
@@ -88,6 +91,9 @@ pub struct Queues {
     pub(super) schedules: Schedules,
     pub(super) subscriptions: Subscriptions,
     pub(super) untold: Untold,
+    pub(super) agenda: Agenda,
+    /// What changes mean for other jobs, until that is on the agenda. Empty between operations.
+    pub(super) news: Vec<(QueueId, News)>,
     /// The items of a new queue have ids from here on: no deleted queue had these. And those of any queue, from here on:
     /// the cluster that a backup is of may have given out all below since.
     pub(super) first_id: u64,
@@ -159,6 +165,8 @@ impl Queues {
             schedules: Schedules::default(),
             subscriptions: Subscriptions::default(),
             untold: Untold::default(),
+            agenda: Agenda::default(),
+            news: Vec::new(),
             first_id: 1,
             least_id: 1,
             level: Level::V0_1,
@@ -203,6 +211,8 @@ impl Queues {
             schedules: self.schedules.clone(),
             subscriptions: self.subscriptions.clone(),
             untold: self.untold.clone(),
+            agenda: self.agenda.clone(),
+            news: Vec::new(),
             uploads: self.uploads.clone(),
             deleted: self.deleted.clone(),
             requests: self.requests.clone(),
@@ -266,6 +276,11 @@ impl Queues {
         Now { clock: self.clock, level: self.level, is_test: self.is_test() }
     }
 
+    /// See [`Now::is_frozen`].
+    pub(crate) fn is_frozen(&self) -> bool {
+        self.now().is_frozen()
+    }
+
     /// Whether this is the state of a test server.
     pub(super) fn is_test(&self) -> bool {
         self.recorder.ledger.is_some()
@@ -319,6 +334,7 @@ impl Queues {
         self.schedules.add_to(&mut digest);
         self.subscriptions.add_to(&mut digest);
         self.untold.add_to(&mut digest);
+        self.agenda.add_to(&mut digest);
         self.quotas.add_to(&mut digest);
         digest.finish()
     }
@@ -402,6 +418,10 @@ impl Queues {
         self.steps = steps + rules;
         self.first_id = self.first_id.max(queue.ready().next_id());
         self.untold.add_deleted(id, &queue);
+        if !self.is_frozen() && queue.flows().is_some_and(|flows| !flows.saved.is_empty()) {
+            let parents = Link { queue: id, id: 0 };
+            self.agenda.pause_walk(parents, parents);
+        }
         self.deleted.insert(id, queue);
         true
     }

@@ -24,6 +24,8 @@ pub(in crate::core::jobs::queue) struct Shared<'a> {
     pub(in crate::core::jobs::queue) leases: &'a mut Leases,
     pub(in crate::core::jobs::queue) bodies: &'a mut Bodies,
     pub(in crate::core::jobs::queue) recorder: &'a mut Recorder,
+    /// See `Now::is_frozen`.
+    pub(in crate::core::jobs::queue) is_frozen: bool,
     level: Level,
 }
 
@@ -112,12 +114,18 @@ impl Queues {
         id: QueueId,
         change: impl FnOnce(&mut StoredQueue, &mut Shared<'_>) -> T,
     ) -> Option<T> {
+        let is_frozen = self.is_frozen();
         let changing = Changing(self.queues.get_mut(&id)?);
         let queue = &mut *changing.0;
         let before = Tally::of(queue);
         self.recorder.aim(self.sequence, id);
         let (leases, bodies, recorder) = (&mut self.leases, &mut self.bodies, &mut self.recorder);
-        let changed = change(queue, &mut Shared { leases, bodies, recorder, level: self.level });
+        let changed =
+            change(queue, &mut Shared { leases, bodies, recorder, is_frozen, level: self.level });
+        let news = queue.take_news();
+        if !is_frozen {
+            self.news.extend(news.into_iter().map(|it| (id, it)));
+        }
         queue.settle_flows(&mut self.bodies, &mut |parent, shift, has| {
             self.untold.add(parent, shift);
             self.untold.note_queue(parent, id, has);

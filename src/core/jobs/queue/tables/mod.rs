@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! queues         the queues, by their ids
+//! agenda         the jobs that may be able to go on in their life cycle
 //! holdings       what each prefix holds
 //! quotas         what prefixes and callers can hold
 //! rankings       which queues hold the most, or are due next
@@ -12,6 +13,7 @@
 //! uploads        operations that come in pieces
 //! ```
 
+pub(super) mod agenda;
 pub(super) mod holdings;
 pub(super) mod queues;
 pub(super) mod quotas;

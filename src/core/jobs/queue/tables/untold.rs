@@ -48,6 +48,11 @@ impl Untold {
         rest.map_while(move |((its, queue), ())| (its == parent).then_some(queue.cast_signed()))
     }
 
+    /// The first parent from this one on that has children.
+    pub(in crate::core::jobs::queue) fn parent_from(&self, parent: Link) -> Option<Link> {
+        Some(self.queues.iter_from(&(parent, 0)).next()?.0.0)
+    }
+
     /// Takes what the next parent has to learn.
     pub(in crate::core::jobs::queue) fn take_shift(&mut self) -> Option<(Link, Shift)> {
         self.shifts.pop_first()
@@ -56,6 +61,10 @@ impl Untold {
     /// Whether a parent has yet to learn of a change.
     pub(in crate::core::jobs::queue) fn has_shifts(&self) -> bool {
         !self.shifts.is_empty()
+    }
+
+    pub(in crate::core::jobs::queue) fn has_shift(&self, parent: Link) -> bool {
+        self.shifts.contains_key(&parent)
     }
 
     /// The parents in a snapshot have counted its children already.

@@ -55,7 +55,8 @@ pub(super) async fn compare(
     for request in tasks::changes(cluster, app, true).await? {
         let handlers = request.on_failure.keys().map(|task| ("on_failure", task));
         let attempts = request.task_attempts.keys().map(|task| ("max_attempts", task));
-        for (what, task) in BTreeSet::from_iter(handlers.chain(attempts)) {
+        let undoes = request.undoes.keys().map(|task| ("undoes", task));
+        for (what, task) in BTreeSet::from_iter(handlers.chain(attempts).chain(undoes)) {
             let text = format!("{what} of the task {} differs", quoted(task));
             report.differs(&request.queue, Kind::Differs, true, &text);
         }

@@ -204,6 +204,9 @@ async fn drop_rules(
         let texts = it.summary.texts.as_ref();
         texts.is_some_and(|it| it.on_failure.contains(task) || it.task_attempts.contains_key(task))
     };
+    let texts = queue.as_ref().and_then(|it| it.summary.texts.as_ref());
+    let remove_undoes =
+        Vec::from_iter(texts.filter(|it| it.undoes.contains_key(task)).map(|_| task.to_owned()));
     let Some(queue) = queue.as_ref().filter(has_rule).map(|it| it.summary.name.to_string()) else {
         return Ok(true);
     };
@@ -213,6 +216,7 @@ async fn drop_rules(
     }
     let (on_failure, task_attempts) =
         ([(task.to_owned(), false)].into(), [(task.to_owned(), 0)].into());
-    let request = SetQueueRequest { queue, on_failure, task_attempts, ..<_>::default() };
+    let request =
+        SetQueueRequest { queue, on_failure, task_attempts, remove_undoes, ..<_>::default() };
     Ok(refusal(tasks::store(cluster, request).await, &[Code::ResourceExhausted])?.is_none())
 }

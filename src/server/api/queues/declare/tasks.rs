@@ -1,4 +1,4 @@
-//! What queues must know of tasks: which have failure handlers, and which want more attempts than the default.
+//! What queues must know of tasks: which have failure handlers, what those undo, and which want more attempts than the default.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,6 +25,11 @@ fn attempts(task: &DeclaredTask) -> u32 {
 
 fn has_rule(task: &DeclaredTask) -> bool {
     task.on_failure || attempts(task) > 0
+}
+
+/// It means nothing without a handler. If the code does not say it, what an operator has set stays.
+fn undoes(task: &DeclaredTask) -> Option<bool> {
+    task.undoes.filter(|_| task.on_failure)
 }
 
 /// What the first queues lack. A job of any task can be sent to any queue that the worker serves.
@@ -65,12 +70,19 @@ pub(super) async fn changes(
             if task.on_failure != has_handler && (task.on_failure || may_lower) {
                 request.on_failure.insert(task.name.clone(), task.on_failure);
             }
+            let stored = texts.undoes.get(&*task.name);
+            request.undoes.extend(
+                undoes(task).filter(|it| stored != Some(it)).map(|it| (task.name.clone(), it)),
+            );
+            if stored.is_some() && !task.on_failure && may_lower {
+                request.remove_undoes.push(task.name.clone());
+            }
             let most = texts.task_attempts.get(&*task.name).copied().unwrap_or(0);
             if attempts(task) > most || attempts(task) < most && may_lower {
                 request.task_attempts.insert(task.name.clone(), attempts(task));
             }
         }
-        let changes = request.on_failure.len() + request.task_attempts.len();
+        let changes = request.on_failure.len() + request.task_attempts.len() + request.undoes.len();
         count += changes;
         all.extend((changes > 0).then_some(request));
     }
@@ -130,6 +142,9 @@ async fn tell(
         let name = quoted(queue);
         if let Some((request, why)) = lacking.get(queue) {
             let loss = match request.on_failure.is_empty() {
+                true if request.task_attempts.is_empty() => {
+                    format!("retries in queue {name} do not know what its handlers undo")
+                }
                 true => format!("no job of queue {name} gets more attempts than its queue"),
                 false => format!("jobs that die in queue {name} get no on_failure"),
             };

@@ -4,13 +4,11 @@ use std::sync::Arc;
 
 use crate::core::jobs::queue::Queues;
 use crate::model::operation::Name;
-use crate::model::operation::work::filter::{Death, Filter};
 use crate::model::operation::work::limits::MAX_TASKS;
-use crate::model::operation::work::task::{TaskHash, TaskMark};
 use crate::model::operation::work::{Item, State, TopicPattern};
 use crate::net::proto::GetJobRequest;
 use crate::server::api::errors::Failure;
-use crate::server::api::queues::scopes::shortened;
+use crate::server::api::queues::scopes::{self, shortened};
 use crate::server::api::queues::times::now;
 use crate::server::api::queues::{Check, kept};
 use crate::server::callers::Right;
@@ -97,11 +95,7 @@ impl Wanted {
     /// If the replica is stopping.
     pub(super) async fn find(self: &Arc<Self>, replica: &Handle) -> Result<Option<Trace>, Failure> {
         if self.id > 0 {
-            let (found, places) = self.read(replica, Self::by_id).await?;
-            let mut found = match found {
-                None => self.letter_by_id(replica, places).await?.map(Trace::Job),
-                found => found,
-            };
+            let mut found = self.read(replica, Self::by_id).await?;
             if found.as_mut().is_some_and(|it| self.is_seen || self.is_of_task(it.item_mut())) {
                 return Ok(found);
             }
@@ -121,39 +115,11 @@ impl Wanted {
         replica.read(move |queues| read(&wanted, queues)).await.map_err(Failure::Refused)
     }
 
-    /// The job or its result; or else where its dead letter can be.
-    fn by_id(&self, queues: &Queues) -> (Option<Trace>, Vec<Name>) {
+    fn by_id(&self, queues: &Queues) -> Option<Trace> {
+        let letter = |place: Name| self.as_it_died(queues.letter(&place, &self.queue, self.id)?);
         let job = queues.whole_item(&self.queue, self.id).map(Trace::Job);
-        match job.or_else(|| Some(Trace::Result(self.id, self.result(queues, self.id)?))) {
-            None => (None, self.dead_queues(queues)),
-            found => (found, Vec::new()),
-        }
-    }
-
-    /// Letters have no index by their sources. So it searches slice by slice, and other calls are executed in between.
-    async fn letter_by_id(
-        self: &Arc<Self>,
-        replica: &Handle,
-        places: Vec<Name>,
-    ) -> Result<Option<Item>, Failure> {
-        for place in places {
-            let mut next = Some(0);
-            while let Some(after) = next {
-                let place = place.clone();
-                let slice = move |wanted: &Self, queues: &Queues| {
-                    let queue = Some(wanted.queue.to_string().into());
-                    let death = Death { cause: None, queue, ids: [wanted.id].into() };
-                    let filter = Filter { death, ..Filter::default() };
-                    let (found, next) = queues.find_items(&place, &filter, after, false)?;
-                    Some((found.last().and_then(|it| queues.whole_item(&place, it.id)), next))
-                };
-                match self.read(replica, slice).await? {
-                    Some((Some(letter), _)) => return Ok(self.as_it_died(letter)),
-                    slice => next = slice.and_then(|(_, next)| next),
-                }
-            }
-        }
-        Ok(None)
+        job.or_else(|| Some(Trace::Result(self.id, self.result(queues, self.id)?)))
+            .or_else(|| self.dead_queues(queues).into_iter().find_map(letter).map(Trace::Job))
     }
 
     /// The newest job if it has not ended. Otherwise the highest id among the dead ones and the last that has succeeded.
@@ -243,16 +209,7 @@ impl Wanted {
         self.topics.iter().any(|it| it.matches(topic))
     }
 
-    /// Only a job or a result that names another task is not. The topic of an event chooses its task.
     fn is_of_task(&self, item: &Item) -> bool {
-        let (Some(task), content) = (&self.task, item.shown_content()) else { return true };
-        content.options().topic.is_some()
-            || match content.task_mark() {
-                Some(TaskMark::Name(name)) => name == task.as_bytes(),
-                Some(TaskMark::Hash(hash)) => {
-                    [TaskHash::OTHER, TaskHash::of(task.as_bytes())].contains(&hash)
-                }
-                None => true,
-            }
+        self.task.as_deref().is_none_or(|task| scopes::is_of_task(item, task))
     }
 }

@@ -28,14 +28,14 @@ impl StoredQueue {
         let key = record.scoped_key().filter(|_| self.settings().keeps_acked_keys());
         let Some(key) = key else { return false };
         if record.replaces() {
-            return self.is_taken(&key, true)
+            return self.is_taken_frozen(&key, true)
                 && self.replaceable(&key).is_none()
-                && !self.is_kept_for_versions(&key);
+                && !self.is_kept_for_versions(&key, false);
         }
         let newest = self.keys().and_then(|it| it.newest_first(&key, Hold::Dead).next());
         let later = newest.filter(|it| *it > id);
         record.is_superseded()
-            || self.is_taken(&key, false)
+            || self.is_taken_frozen(&key, false)
             || later.and_then(|it| self.record(it)).is_some_and(|it| {
                 it.is_dead_of_failure()
                     || it.is_superseded()
@@ -54,7 +54,7 @@ impl Queues {
     }
 
     /// The same for a move. Only the dead letters of its target can be any.
-    pub(super) fn duplicate_letters(
+    pub(in crate::core::jobs::queue) fn duplicate_letters(
         &self,
         from: &StoredQueue,
         to: QueueId,

@@ -4,19 +4,12 @@
 //! The job is delayed, and looks again with each tick. So the ways in which a handler can end need not know of it. It does not
 //! hold its group, because the handler's children may need that.
 
-use std::borrow::Cow;
-
-use super::StoredQueue;
-use super::error::Error;
-use super::flows::listed_as;
-use super::item_record::{ItemRecord, ItemState, end_of};
-use super::ready_list::NO_PLACE;
 use super::succession::LOOKS_PER_TICK;
-use crate::model::operation::Name;
+use crate::core::jobs::queue::items::StoredQueue;
+use crate::core::jobs::queue::items::error::Error;
+use crate::core::jobs::queue::items::item_record::{ItemRecord, ItemState, end_of};
+use crate::core::jobs::queue::items::ready_list::NO_PLACE;
 use crate::model::operation::work::State;
-
-/// How many of a job's newest handlers are looked at. It can die any number of times.
-const MOST_HANDLERS: usize = 16;
 
 impl ItemRecord {
     /// It waits for a handler, and looks again at this tick.
@@ -35,34 +28,12 @@ impl ItemRecord {
         matches!(self.error, Error::BehindStop | Error::BehindHandler(_) | Error::BehindKey)
     }
 
-    /// Whether it is the failure handler of a job that was never delivered. It then has nothing to undo.
-    pub(super) fn is_notice(&self) -> bool {
-        self.failure().is_some_and(|it| !it.was_delivered)
-    }
-
     pub(in crate::core::jobs::queue) fn is_outdated_handler(&self) -> bool {
         matches!(self.error, Error::Outdated(_))
     }
 }
 
 impl StoredQueue {
-    /// The handlers here of the job that died with this id in the queue with this name, unless they are outdated.
-    pub(in crate::core::jobs::queue) fn handlers_of(
-        &self,
-        queue: &Name,
-        id: u64,
-    ) -> impl Iterator<Item = (u64, Cow<'_, ItemRecord>)> {
-        let table = self.flows().map(|flows| &flows.handlers).filter(|it| !it.is_empty());
-        let all =
-            table.into_iter().flat_map(move |it| it.under(&listed_as(&queue.to_string(), id)));
-        all.take(MOST_HANDLERS).filter_map(move |(inverted, ())| {
-            let record = self.record(!inverted).filter(|it| !it.is_outdated_handler())?;
-            let is_its =
-                record.failure().is_some_and(|it| it.id == id && Name::from(&*it.queue) == *queue);
-            is_its.then_some((!inverted, record))
-        })
-    }
-
     /// The handlers that wait or run for the job that died here with this id. A dead one counts while its children go on.
     pub(in crate::core::jobs::queue) fn live_handlers(&self, id: u64) -> impl Iterator<Item = u64> {
         let all = self.handlers_of(&self.name, id);

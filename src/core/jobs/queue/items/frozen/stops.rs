@@ -2,27 +2,16 @@
 //! wait for that. Otherwise the job's last effect could follow theirs, as a charge after its refund. Meanwhile it also counts
 //! for `max_leased`.
 
-use super::error::Error;
-use super::item_record::{ItemRecord, ItemState, Stop, end_of};
-use super::ready_list::{NO_PLACE, ReadyList};
-use super::work_state::WorkState;
-use super::{Now, StoredQueue};
+use crate::core::jobs::queue::items::error::Error;
+use crate::core::jobs::queue::items::item_record::{ItemRecord, ItemState, Stop, end_of};
+use crate::core::jobs::queue::items::life::stops::STOP_TIME;
+use crate::core::jobs::queue::items::ready_list::{NO_PLACE, ReadyList};
+use crate::core::jobs::queue::items::work_state::WorkState;
+use crate::core::jobs::queue::items::{Now, StoredQueue};
 use crate::model::operation::work::State;
 use crate::model::types::Level;
 
-/// The longest stop, in seconds. A worker notices a cancel within about 2 s, and gives its job 5 s.
-pub(super) const STOP_TIME: u32 = 10;
-
 impl ItemRecord {
-    /// The last tick of its stop, if it is stopping. It can have been retried meanwhile.
-    pub(in crate::core::jobs::queue) fn stop_end(&self) -> Option<u64> {
-        match self.state {
-            ItemState::Dead { since, stop: Some(_), .. } => Some(end_of(since, STOP_TIME)),
-            ItemState::Delayed { until } if self.is_behind_stop() => Some(until),
-            _ => None,
-        }
-    }
-
     pub(in crate::core::jobs::queue) fn is_behind_stop(&self) -> bool {
         self.error == Error::BehindStop
     }
@@ -32,41 +21,15 @@ impl ItemRecord {
         self.stop_end().filter(|_| self.group().is_some() && self.parent().is_none())
     }
 
-    /// Whether a worker may still run it, although it was cancelled. A parent usually only waits for its children.
-    pub(super) fn still_runs(&self) -> bool {
-        self.stop_end().is_some() && self.children().is_none()
-    }
-
     /// It is retried, and waits for its stop if it still runs. Until then it keeps its place in a group, and so holds that.
-    pub(super) fn hold_behind_stop(&mut self) {
+    pub(in crate::core::jobs::queue) fn hold_behind_stop(&mut self) {
         let Some(until) = self.stop_end().filter(|_| self.still_runs()) else { return };
         (self.state, self.error) = (ItemState::Delayed { until }, Error::BehindStop);
         self.place = if self.group().is_some() { self.place } else { NO_PLACE };
     }
-
-    fn set_stop(&mut self, new: Option<Stop>) {
-        if let ItemState::Dead { stop, .. } = &mut self.state {
-            *stop = new;
-        }
-    }
 }
 
 impl StoredQueue {
-    /// How many of its jobs were cancelled, and may still run.
-    pub(in crate::core::jobs::queue) fn still_running(&self) -> u64 {
-        self.work().map_or(0, |work| work.indexes.dead.running())
-    }
-
-    pub(in crate::core::jobs::queue) fn stop_of(&self, id: u64) -> Option<Stop> {
-        self.work()?.indexes.dead.first_stopping()?;
-        let ItemState::Dead { stop, .. } = self.record(id)?.state else { return None };
-        stop
-    }
-
-    pub(in crate::core::jobs::queue) fn set_stop(&mut self, id: u64, stop: Option<Stop>) {
-        self.with_work(|work, ready| work.change(ready, id, |record| record.set_stop(stop)));
-    }
-
     /// A worker acks or releases a job, so it no longer runs that. That wakes its handler or its retry. Gives whether it is dead,
     /// and its stop can end now. That cannot if the job has children, for which that worker does not speak.
     pub(in crate::core::jobs::queue) fn accept_late_report(&mut self, id: u64, clock: u64) -> bool {
@@ -115,7 +78,12 @@ impl StoredQueue {
 }
 
 impl WorkState {
-    pub(super) fn cancel(&mut self, ready: &mut ReadyList, id: u64, now: Now) {
+    pub(in crate::core::jobs::queue) fn cancel_frozen(
+        &mut self,
+        ready: &mut ReadyList,
+        id: u64,
+        now: Now,
+    ) {
         let waits = self.handled_task(ready, id).is_some();
         // The cancel of a flow reaches the children after their parent.
         let is_stopping = now.level >= Level::V0_6
@@ -125,6 +93,24 @@ impl WorkState {
                     || it.has_live_children() && (waits || it.group().is_some())
             });
         self.change(ready, id, |record| record.error = Error::Cancelled);
-        self.bury_as(ready, id, now.clock, is_stopping.then_some(Stop::Plain));
+        self.bury_frozen(ready, id, now.clock, is_stopping.then_some(Stop::Plain));
+    }
+
+    /// A job dies. It is over at once, and owes its handler.
+    pub(in crate::core::jobs::queue) fn bury_frozen(
+        &mut self,
+        ready: &mut ReadyList,
+        id: u64,
+        clock: u64,
+        stop: Option<Stop>,
+    ) {
+        let since = if stop.is_some() || self.settings.keep_dead > 0 { clock } else { 0 };
+        let waits = self.handled_task(ready, id).is_some();
+        self.change(ready, id, |record| {
+            record.state = ItemState::Dead { since, waits, stop };
+            if waits {
+                record.flow_mut().owes_handler = true;
+            }
+        });
     }
 }

@@ -6,22 +6,22 @@
 //! In the same way, a new job waits for the failure handler of an earlier one with its task and key, which could undo its work.
 //! It waits only for the first attempt: a handler that is broken, or that no worker knows, must not stop a schedule.
 
-use super::Now;
-use super::error::Error;
-use super::flows::listed_as;
-use super::item_record::{ItemRecord, ItemState, end_of};
-use super::keys::Hold;
-use super::ready_list::{NO_PLACE, ReadyList};
-use super::scopes::Key;
-use super::value::Value;
-use super::work_state::WorkState;
+use crate::core::jobs::queue::items::Now;
+use crate::core::jobs::queue::items::error::Error;
+use crate::core::jobs::queue::items::flows::listed_as;
+use crate::core::jobs::queue::items::item_record::{ItemRecord, ItemState, end_of};
+use crate::core::jobs::queue::items::keys::Hold;
+use crate::core::jobs::queue::items::ready_list::{NO_PLACE, ReadyList};
+use crate::core::jobs::queue::items::scopes::Key;
+use crate::core::jobs::queue::items::value::Value;
+use crate::core::jobs::queue::items::work_state::WorkState;
 use crate::model::operation::work::{Mailbox, State};
 use crate::model::types::Level;
 
 /// How many waiting, running and dead jobs with one key are looked at. A move can bring millions together.
 const MOST_HOLDERS: usize = 16;
 /// About how many successors of one queue look again with one tick. More of them would hold up the clock.
-pub(super) const LOOKS_PER_TICK: u64 = 250;
+pub(in crate::core::jobs::queue) const LOOKS_PER_TICK: u64 = 250;
 
 impl ItemRecord {
     /// The key of its dead job, if it is a failure handler whose first attempt has not failed, snoozed or begun to wait.
@@ -47,7 +47,9 @@ impl WorkState {
         id: u64,
         now: Now,
     ) {
-        let Some(flows) = self.flows.as_ref().filter(|_| now.level >= Level::V0_6) else {
+        let Some(flows) =
+            self.flows.as_ref().filter(|_| now.is_frozen() && now.level >= Level::V0_6)
+        else {
             return;
         };
         let (begun, handlers) = (flows.saved.len(), flows.key_handlers.len());
@@ -93,6 +95,9 @@ impl WorkState {
         key: &Key,
         now: Now,
     ) {
+        if !now.is_frozen() {
+            return;
+        }
         let waiting =
             self.indexes.keys().into_iter().flat_map(|it| it.newest_first(key, Hold::Waits));
         for id in Vec::from_iter(waiting.take(MOST_HOLDERS)).into_iter().rev() {

@@ -14,7 +14,7 @@ use crate::model::operation::QueueId;
 
 impl StoredQueue {
     /// The key of a job that is done, if that can supersede another. No job has a scope before level 5.
-    pub(super) fn superseding_key(&self, done: &ItemRecord) -> Option<Key> {
+    pub(in crate::core::jobs::queue) fn superseding_key(&self, done: &ItemRecord) -> Option<Key> {
         let has_dead = || {
             self.work().is_some_and(|it| it.indexes.dead.len() > 0)
                 || self.texts().is_some_and(|it| it.dead_queue.is_some())
@@ -25,14 +25,14 @@ impl StoredQueue {
 
 impl Queues {
     /// The job with this id and key is done.
-    pub(super) fn supersede(&mut self, id: QueueId, done: u64, key: &Key) {
+    pub(in crate::core::jobs::queue) fn supersede(&mut self, id: QueueId, done: u64, key: &Key) {
         self.mark_newest(id, key, |died_as, dead| {
             dead.is_superseded() || died_as < done && dead.scoped_key().as_ref() == Some(key)
         });
     }
 
     /// An operator frees a key, so that its dead job can run after all.
-    pub(super) fn forget_successor(&mut self, id: QueueId, key: &Key) {
+    pub(in crate::core::jobs::queue) fn forget_successor(&mut self, id: QueueId, key: &Key) {
         self.mark_newest(id, key, |_, _| false);
     }
 

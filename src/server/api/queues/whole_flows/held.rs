@@ -1,72 +1,20 @@
-//! `ChangeFlow`: the replica walks the flow in its own state, and orders a change for each slice and queue.
+//! `ChangeFlow` while an upgrade from 0.6.0 is held. Its state machine changes only single jobs. So the replica walks the flow in its own state, and orders a change for each slice and queue.
 //!
 //! So each operation names its queue, and the caller's rights on that can be checked before it is ordered.
-
-use std::time::Duration;
 
 use tokio::time::Instant;
 use tonic::{Code, Status};
 
-use super::QueuesService;
-use super::request::Check;
+use super::cursor::{Cursor, LONGEST, Pass};
 use crate::core::jobs::queue::{Lookup, Queues, Slice, Walk};
-use crate::model::operation::work::{By, ItemAction, JobOp, Link, Selection, State, StateSet};
+use crate::model::operation::work::{By, ItemAction, JobOp, Selection, State, StateSet};
 use crate::model::operation::{Name, Rejection};
-use crate::net::proto::change_flow_request::{self, Action};
-use crate::net::proto::{ChangeFlowRequest, ChangeFlowResponse, get_item_request};
+use crate::net::proto::ChangeFlowResponse;
+use crate::net::proto::change_flow_request::Action;
 use crate::server::api::errors::Failure;
 use crate::server::api::executor::Call;
+use crate::server::api::queues::{Check, QueuesService};
 use crate::server::callers::Right;
-
-/// A call begins no further slice after this time.
-const LONGEST: Duration = Duration::from_millis(500);
-
-/// What one walk through the flow does.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Pass {
-    /// Cancels the live descendants, parents first.
-    Cancel,
-    /// The same again, until a walk finds none: a job can start children between the look at it and its cancel.
-    Recheck,
-    /// The same once it has found one.
-    Found,
-    /// Retries the dead ones, children first. A parent would otherwise find them dead, and die again.
-    Retry,
-    /// Removes all, children first.
-    Remove,
-    /// The rest of a retry, once a job stays dead for its key. Its parents stay too, or they would only fire their handlers again.
-    Leaves,
-}
-
-const PASSES: [Pass; 6] =
-    [Pass::Cancel, Pass::Recheck, Pass::Found, Pass::Retry, Pass::Remove, Pass::Leaves];
-
-/// How far the change of a flow is. A forged one reaches only queues that its caller can manage.
-#[derive(Clone, Copy)]
-struct Cursor {
-    pass: Pass,
-    walk: Walk,
-    /// A retry leaves alone what has run since it began.
-    before_lease: u64,
-}
-
-impl Cursor {
-    fn token(self) -> String {
-        let Walk { root, parent, after } = self.walk;
-        let jobs = [root, parent, after].map(|it| format!("{}.{}", it.queue, it.id)).join(".");
-        format!("{}.{}.{jobs}", self.pass as u8, self.before_lease)
-    }
-
-    fn of_token(token: &str) -> Option<Self> {
-        let numbers: Vec<u64> =
-            token.splitn(9, '.').map(|it| it.parse().ok()).collect::<Option<_>>()?;
-        let [pass, before_lease, a, b, c, d, e, f] = numbers[..] else { return None };
-        let [root, parent, after] =
-            [(a, b), (c, d), (e, f)].map(|(queue, id)| Link { queue: queue.cast_signed(), id });
-        let pass = *PASSES.get(usize::try_from(pass).ok()?)?;
-        Some(Self { pass, walk: Walk { root, parent, after }, before_lease })
-    }
-}
 
 /// One call's changes.
 struct Changer<'a> {
@@ -80,27 +28,14 @@ struct Changer<'a> {
 }
 
 impl QueuesService {
-    pub(super) async fn change_whole_flow(
+    pub(super) async fn change_held_flow(
         &self,
-        mut call: Call,
-        request: ChangeFlowRequest,
+        call: Call,
+        (queue, by): (Name, By),
+        action: Action,
+        mut cursor: Option<Cursor>,
     ) -> Result<ChangeFlowResponse, Status> {
-        let (begun, action, mut check) = (Instant::now(), request.action(), Check::default());
-        let ChangeFlowRequest { queue, by, action: _, page_token, key_scope } = request;
-        let by = by.map(|by| match by {
-            change_flow_request::By::Id(id) => get_item_request::By::Id(id),
-            change_flow_request::By::Key(key) => get_item_request::By::Key(key),
-        });
-        let (queue, by) = (Name::from(&*check.name("queue", queue)), check.by(by, key_scope));
-        if action == Action::Unspecified {
-            check.wrong("action", "is not set, or unknown");
-        }
-        let mut cursor = Cursor::of_token(&page_token);
-        if cursor.is_none() && !page_token.is_empty() {
-            check.wrong("page_token", "is not the next_page_token of a call before");
-        }
-        check.finish().map_err(Failure::Invalid)?;
-        call.method = Some("ChangeFlow");
+        let begun = Instant::now();
         let (deadline, longest) = (begun + call.timeout, LONGEST.min(call.timeout / 4));
         let mut changer = Changer {
             service: self,

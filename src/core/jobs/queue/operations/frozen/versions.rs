@@ -2,14 +2,12 @@
 //! stored. Only an operator could bring a dead one back, so from level 5 on those are removed too, also from the dead queue.
 //! A parent that works or has live children can finish like any running job. It goes if it fails or rests while a later one lives.
 
-use std::sync::Arc;
-
-use super::acks::Acked;
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::flows::Fate;
 use crate::core::jobs::queue::items::item_record::{ItemRecord, ItemState, Stop};
 use crate::core::jobs::queue::items::keys::Hold;
-use crate::core::jobs::queue::items::scopes::Key;
+use crate::core::jobs::queue::operations::acks::Acked;
+use crate::core::jobs::queue::operations::new_items::Version;
 use crate::core::jobs::queue::state::Queues;
 use crate::core::jobs::queue::state::totals::Shared;
 use crate::model::operation::QueueId;
@@ -20,12 +18,6 @@ use crate::model::types::Level;
 
 /// How many waiting items with its key a push looks at, how many running ones, and how many dead ones. A move can bring millions together.
 const MOST_VERSIONS: usize = 16;
-
-/// A new item that has `replace`.
-pub(super) struct Version {
-    pub(super) key: Key,
-    pub(super) topic: Option<Arc<str>>,
-}
 
 impl Version {
     /// Whether an item is an earlier version. A parent is one only if no child lives, and it is dead, sleeps or waits for a signal.
@@ -44,7 +36,11 @@ impl Version {
 
 impl StoredQueue {
     /// The earlier versions that hold the key in this way, the newest first.
-    pub(super) fn versions_before(&self, new: &Version, hold: Hold) -> impl Iterator<Item = u64> {
+    pub(in crate::core::jobs::queue) fn versions_before(
+        &self,
+        new: &Version,
+        hold: Hold,
+    ) -> impl Iterator<Item = u64> {
         let ids = self.keys().into_iter().flat_map(move |keys| keys.newest_first(&new.key, hold));
         ids.take(MOST_VERSIONS).filter(|id| self.record(*id).is_some_and(|it| new.follows(&it)))
     }
@@ -60,7 +56,7 @@ impl StoredQueue {
 
     /// An attempt ends without an ack, if `end` returns true. The item is then removed if it was outdated. So is a parent that was
     /// overtaken, if that `can_go`.
-    pub(super) fn end_attempt(
+    pub(in crate::core::jobs::queue) fn end_attempt_frozen(
         &mut self,
         (id, event, can_go): (u64, EventKind, bool),
         shared: &mut Shared<'_>,
@@ -79,15 +75,12 @@ impl StoredQueue {
         true
     }
 
-    /// An ack or a release names a job's last lease, which may no longer count.
-    pub(super) fn note_late_report(&mut self, id: u64, clock: u64, shared: &mut Shared<'_>) {
-        if self.accept_late_report(id, clock) {
-            self.end_stop(id, shared);
-        }
-    }
-
     /// A cancelled job has stopped. It is then removed if it was outdated.
-    pub(super) fn end_stop(&mut self, id: u64, shared: &mut Shared<'_>) {
+    pub(in crate::core::jobs::queue) fn end_stop_frozen(
+        &mut self,
+        id: u64,
+        shared: &mut Shared<'_>,
+    ) {
         match self.stop_of(id) {
             Some(Stop::Outdated) => drop(shared.remove(self, id, EventKind::Replaced)),
             _ => self.set_stop(id, None),
@@ -95,7 +88,7 @@ impl StoredQueue {
     }
 
     /// Whether a later version was pushed during its present attempt.
-    pub(super) fn is_outdated(&self, id: u64) -> bool {
+    pub(in crate::core::jobs::queue) fn is_outdated(&self, id: u64) -> bool {
         matches!(self.leased_state(id), Some(ItemState::Leased { is_outdated: true, .. }))
     }
 
@@ -134,7 +127,12 @@ impl StoredQueue {
 
 impl Queues {
     /// Whether a version is the follow-up of an earlier one, after which a later one was pushed. It would replace that newer data.
-    pub(super) fn is_stale(&self, id: QueueId, new: &Version, acks: &[Acked]) -> bool {
+    pub(in crate::core::jobs::queue) fn is_stale(
+        &self,
+        id: QueueId,
+        new: &Version,
+        acks: &[Acked],
+    ) -> bool {
         let is_own =
             |it: &&Acked| it.queue == id && it.replaces && it.key.as_ref() == Some(&new.key);
         let own = acks.iter().filter(is_own).map(|it| it.id).max();
@@ -146,7 +144,7 @@ impl Queues {
 
     /// A version is about to be stored. Earlier ones are removed, or marked if they are leased. A look for later versions at the
     /// end of the attempt would not do: those can be done and gone by then.
-    pub(super) fn outdate(&mut self, id: QueueId, new: &Version) {
+    pub(in crate::core::jobs::queue) fn outdate(&mut self, id: QueueId, new: &Version) {
         let Some(queue) = self.queues.get(&id) else { return };
         let reaches_dead = self.level >= Level::V0_6;
         let holds = [Hold::Waits, Hold::Runs].into_iter().chain(reaches_dead.then_some(Hold::Dead));

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::iter::once;
 
-use super::manage::changed;
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::item_record::ItemRecord;
+use crate::core::jobs::queue::operations::manage::changed;
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::QueueId;
 use crate::model::operation::work::job_event::EventKind;
@@ -14,7 +14,7 @@ use crate::model::operation::work::{JobReply, Link, State};
 impl Queues {
     /// Counts the items for which `retry` is true. Failure handlers and their descendants come last, so that none is revived
     /// with its job.
-    pub(super) fn retry_each(
+    pub(in crate::core::jobs::queue) fn retry_each(
         &mut self,
         id: QueueId,
         items: &[u64],
@@ -79,7 +79,12 @@ impl Queues {
     }
 
     /// Whether a job that died in this queue with this id must wait for a handler before it runs again.
-    pub(super) fn has_live_handler(&self, id: QueueId, died_as: u64, record: &ItemRecord) -> bool {
+    pub(in crate::core::jobs::queue) fn has_live_handler(
+        &self,
+        id: QueueId,
+        died_as: u64,
+        record: &ItemRecord,
+    ) -> bool {
         // A link outlasts the removal of its parent, and so does that parent's handler.
         let above = self.ancestors(record).filter_map(|(_, it)| it.parent());
         let mut flow = once(Link { queue: id, id: died_as }).chain(record.parent()).chain(above);
@@ -90,7 +95,12 @@ impl Queues {
     }
 
     /// A delay is over. Gives whether it begins again, because its job must wait for a handler.
-    pub(super) fn stays_behind_handler(&mut self, id: QueueId, item: u64, clock: u64) -> bool {
+    pub(in crate::core::jobs::queue) fn stays_behind_handler(
+        &mut self,
+        id: QueueId,
+        item: u64,
+        clock: u64,
+    ) -> bool {
         let queue = self.queues.get(&id).filter(|it| it.behind_handlers() + it.still_running() > 0);
         let Some(record) = queue.and_then(|it| it.record(item)) else { return false };
         let died_as = if record.is_behind_stop() { Some(item) } else { record.behind_handler() };
@@ -124,7 +134,7 @@ impl Queues {
     }
 
     /// A job that died here with this id can run again.
-    pub(super) fn outdate_handlers(&mut self, id: QueueId, died_as: u64) {
+    pub(in crate::core::jobs::queue) fn outdate_handlers(&mut self, id: QueueId, died_as: u64) {
         for (handler, state) in self.handlers_of(id, died_as) {
             if state == State::Dead || handler.queue != id && state == State::Ready {
                 self.change(handler.queue, |queue, _| queue.outdate_handler(handler.id));

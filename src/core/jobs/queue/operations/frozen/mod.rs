@@ -1,0 +1,27 @@
+//! The life cycle of release 0.6.0. Its logs replay under these rules, which also hold until an upgrade has finished.
+//!
+//! **Never change what this folder does.** `tests/logs` replays recorded logs, and compares their hashes. Today's code enters it only
+//! where it asks `is_frozen`, or by a function that does nothing unless that holds.
+//!
+//! ```text
+//! sends, versions  what a key skips, and what `replace` removes
+//! firings          the same for a schedule
+//! signals          which job gets one
+//! handlers         a death gets its handler at once
+//! changes          a retry, a cancel or a removal of single jobs
+//! retries          a retried job waits for handlers
+//! duplicates       which dead jobs stay, because their keys were used since
+//! superseded       which dead jobs no longer answer for their keys
+//! upgrade          today's life cycle takes over
+//! ```
+
+mod changes;
+mod duplicates;
+mod firings;
+mod handlers;
+mod retries;
+mod sends;
+mod signals;
+mod superseded;
+mod upgrade;
+mod versions;

@@ -1,0 +1,76 @@
+//! How much of the agenda each operation does. A replica sends `Sweep` until it is empty.
+
+use crate::core::jobs::queue::items::life::news::News;
+use crate::core::jobs::queue::state::Queues;
+use crate::model::operation::work::limits::MAX_TOUCHED;
+use crate::model::operation::work::{Handled, Link};
+
+/// At how many jobs an operation looks. That is enough for what a call on its most jobs causes at once.
+const BUDGET: usize = 2 * MAX_TOUCHED;
+/// How many children a walk passes before other jobs get their looks.
+const STRIDE: usize = 100;
+
+impl Queues {
+    /// Does what an operation has caused. Long walks are left to [`Self::go_on_walking`], so that they slow down no call.
+    pub(in crate::core::jobs::queue) fn go_on(&mut self) {
+        self.work_off(BUDGET, false);
+    }
+
+    pub(in crate::core::jobs::queue) fn go_on_walking(&mut self) {
+        self.work_off(MAX_TOUCHED, true);
+    }
+
+    fn work_off(&mut self, mut budget: usize, is_walking: bool) {
+        self.take_news();
+        while budget > 0 && !self.agenda.is_empty() {
+            let (job, after) = match self.agenda.take_look() {
+                Some((job, walks)) => (job, walks.then_some(Link::FIRST)),
+                // The children of deleted queues count until their parents are told, and only then do replicas list the same ones.
+                None if !is_walking || self.untold.has_deleted() => break,
+                None => match self.agenda.take_walk() {
+                    Some((job, after)) => (job, Some(after)),
+                    None => break,
+                },
+            };
+            let passed = after.map_or(0, |after| self.walk_on(job, after, STRIDE));
+            self.advance(job);
+            self.steps += 1;
+            budget = budget.saturating_sub(1 + passed);
+            self.note_news();
+            // Each telling writes the parent's record, so a stride of children tells it once.
+            if !self.agenda.has_looks() {
+                self.take_news();
+            }
+        }
+        self.take_news();
+    }
+
+    /// Tells the parents, and puts all news on the agenda. No operation ends without this: neither is in a snapshot.
+    pub(in crate::core::jobs::queue) fn take_news(&mut self) {
+        self.tell_parents();
+        self.note_news();
+    }
+
+    pub(super) fn note_news(&mut self) {
+        while !self.news.is_empty() {
+            for (queue, news) in std::mem::take(&mut self.news) {
+                match news {
+                    News::Look(id) => self.agenda.look_at(Link { queue, id }),
+                    News::Walk(id) => self.agenda.begin_walk(Link { queue, id }),
+                    News::Handled(id, name) if self.find(&name) == Some(queue) => {
+                        self.note_handled(Link { queue, id })
+                    }
+                    News::Handled(..) => {}
+                    News::Ended(key, first_id) => self.outdate_earlier(queue, &key, first_id),
+                }
+            }
+        }
+    }
+
+    fn note_handled(&mut self, job: Link) {
+        if self.record_of(job).is_some_and(|it| it.is_dead()) {
+            self.change_life(job, |life| life.handler = Handled::Succeeded);
+            self.agenda.look_at(job);
+        }
+    }
+}

@@ -1,0 +1,128 @@
+//! Cancels and removals. A removal cancels a job that others can wait for, and the job leaves once it is settled.
+
+use std::borrow::Cow;
+
+use crate::core::jobs::queue::items::StoredQueue;
+use crate::core::jobs::queue::items::item_record::{ItemRecord, ItemState};
+use crate::core::jobs::queue::items::life::deaths::Canceller;
+use crate::core::jobs::queue::state::Queues;
+use crate::core::planted::planted;
+use crate::model::operation::QueueId;
+use crate::model::operation::work::job_event::{EventKind, KEEP_DEAD};
+use crate::model::operation::work::{Cause, Leaving, Link};
+
+impl StoredQueue {
+    /// Whether anything of a job would outlast its removal, or can be waiting for it.
+    fn must_settle(&self, id: u64, record: &ItemRecord, why: Leaving) -> bool {
+        let is_running = matches!(record.state, ItemState::Leased { .. });
+        let has_handler =
+            || self.work().is_some_and(|it| it.handled_task(self.ready(), id).is_some());
+        record.has_children()
+            || match record.is_dead() {
+                true => !record.is_settled() || self.live_handler(id).is_some(),
+                false if is_running && (record.key().is_some() || record.flow().is_some()) => true,
+                false => record.is_handled_after(Canceller::Removal(why)) && has_handler(),
+            }
+    }
+}
+
+impl Queues {
+    /// A caller cancels a job. One that has failed then counts as cancelled, so that no plain retry takes it.
+    pub(super) fn cancel(&mut self, job: Link) -> bool {
+        self.change(job.queue, |queue, _| queue.give_record(job.id));
+        let Some(record) = self.record_of(job).map(Cow::into_owned) else { return false };
+        if !record.is_dead() {
+            return self.cancel_live(job, Canceller::Caller);
+        }
+        let has_failed = record.death() == Some(Cause::Failed);
+        let has_orphans = record.has_live_children() && !record.life().ends_children;
+        if !has_failed && !has_orphans && record.life().retry.is_none() {
+            return false;
+        }
+        self.halt(job);
+        self.change(job.queue, |queue, shared| {
+            queue.change_record(job.id, |record| {
+                if has_failed {
+                    record.cancel_failure();
+                }
+                record.change_life(|life| life.ended_with_parent = false);
+            });
+            shared.recorder.of_item(EventKind::Cancelled, queue, job.id);
+        });
+        true
+    }
+
+    /// False unless the job has a record, and lives.
+    pub(super) fn cancel_live(&mut self, job: Link, canceller: Canceller) -> bool {
+        let (clock, id) = (self.clock, job.id);
+        self.record_of(job).is_some_and(|it| !it.is_dead())
+            && self
+                .change(job.queue, |queue, shared| {
+                    queue.with_work(|work, ready| work.end_life(ready, id, clock, Some(canceller)));
+                    shared.recorder.of_item(EventKind::Cancelled, queue, id);
+                })
+                .is_some()
+    }
+
+    /// A dead job no longer returns, and nothing below it goes on.
+    pub(super) fn halt(&mut self, job: Link) {
+        let is_parent = self.record_of(job).is_some_and(|it| it.children().is_some());
+        self.change_life(job, |life| (life.retry, life.ends_children) = (None, is_parent));
+        self.agenda.begin_walk(job);
+    }
+
+    /// Gives how many of them the queue had, apart from those that were leaving already.
+    pub(in crate::core::jobs::queue) fn remove_jobs(
+        &mut self,
+        id: QueueId,
+        jobs: &[u64],
+        why: Leaving,
+    ) -> usize {
+        let Some(queue) = self.queues.get(&id) else { return 0 };
+        let (mut now, mut later) = (Vec::new(), Vec::new());
+        let waits = !self.is_frozen() && !planted!(in self.planted, RemoveUnsettled);
+        for job in jobs {
+            match waits.then(|| queue.record(*job)).flatten() {
+                Some(record) if record.life().leaves.is_some() => {}
+                Some(record) if queue.must_settle(*job, &record, why) => later.push(*job),
+                Some(record) if !record.is_dead() => {
+                    self.news.extend(record.end_of_turn(*job).map(|it| (id, it)));
+                    now.push(*job);
+                }
+                _ => now.push(*job),
+            }
+        }
+        later.sort_unstable();
+        later.dedup();
+        for job in later.iter().map(|job| Link { queue: id, id: *job }) {
+            self.cancel_live(job, Canceller::Removal(why));
+            self.halt(job);
+            self.change_life(job, |life| life.leaves = Some(why));
+        }
+        later.len() + self.remove_now(id, &now, why)
+    }
+
+    /// A job that leaves is settled. Its children go first, because only it can find them.
+    pub(super) fn finish_removal(&mut self, job: Link, record: &ItemRecord, why: Leaving) {
+        if !record.has_children() {
+            self.remove_now(job.queue, &[job.id], why);
+        }
+    }
+
+    fn remove_now(&mut self, id: QueueId, jobs: &[u64], why: Leaving) -> usize {
+        let event = match why {
+            Leaving::Purged | Leaving::KeptLongEnough => EventKind::Removed,
+            Leaving::Aged => EventKind::Expired,
+            Leaving::Replaced => EventKind::Replaced,
+        };
+        let cause = self.recorder.cause;
+        self.recorder.cause = if why == Leaving::KeptLongEnough { KEEP_DEAD } else { cause };
+        let removed = if jobs.is_empty() && !self.is_frozen() {
+            0
+        } else {
+            self.remove_items(id, jobs, event)
+        };
+        self.recorder.cause = cause;
+        removed
+    }
+}

@@ -1,0 +1,94 @@
+//! A dead job returns: once it is settled and has its key's turn, and after its children.
+
+use std::borrow::Cow;
+
+use super::verdicts::{Obstacle, Start};
+use crate::core::jobs::queue::items::item_record::ItemRecord;
+use crate::core::jobs::queue::state::Queues;
+use crate::model::operation::work::job_event::EventKind;
+use crate::model::operation::work::limits::MAX_TOUCHED;
+use crate::model::operation::work::{Link, Retry, Way};
+
+/// How many results of a restarted job are removed with one look. A look counts as one step, and this is about as much work.
+const RESULTS_PER_LOOK: usize = MAX_TOUCHED / 100;
+
+impl Queues {
+    /// A caller asks for a dead job. One below a dead parent then waits for that parent's retry.
+    pub(super) fn ask_retry(&mut self, job: Link, way: Way) -> Result<(), Obstacle> {
+        self.check_return(job)?;
+        if self.lets_return(self.record_of(job).and_then(|it| it.parent())) {
+            self.start_of(job, way)?;
+        }
+        self.call_back(job, way);
+        // Its job must have the turn before this handler can run.
+        self.job_of_handler(job).into_iter().for_each(|its| self.advance(its));
+        Ok(())
+    }
+
+    pub(super) fn call_back(&mut self, job: Link, way: Way) {
+        let stage = self.record_of(job).and_then(|it| it.life().retry);
+        if matches!(stage, Some(Retry::Resuming(_) | Retry::Restarting)) {
+            return;
+        }
+        if stage.is_none() && self.check_return(job).is_err() {
+            return;
+        }
+        self.change_life(job, |life| life.retry = Some(Retry::Asked(way)));
+        self.advance(job);
+        if stage.is_none() {
+            self.change(job.queue, |queue, shared| {
+                shared.recorder.of_item(EventKind::Retried, queue, job.id)
+            });
+        }
+    }
+
+    /// The job is settled, and has its turn. What its handler has done is only known now.
+    pub(super) fn begin_retry(&mut self, job: Link, way: Way) {
+        let Ok(start) = self.check_return(job).and_then(|()| self.start_of(job, way)) else {
+            return self.halt(job);
+        };
+        self.drop_handlers(job);
+        let stage = if start == Start::Restart { Retry::Restarting } else { Retry::Resuming(way) };
+        let Some(record) = self.record_of(job).map(Cow::into_owned) else { return };
+        if !record.has_children() && start == Start::Resume {
+            return self.revive(job, &record, start);
+        }
+        // Its parent must not take it for dead meanwhile.
+        self.change_life(job, |life| {
+            (life.retry, life.is_unsettled, life.ends_children) = (Some(stage), true, false)
+        });
+        match record.has_children() {
+            true => self.agenda.begin_walk(job),
+            false => self.advance(job),
+        }
+    }
+
+    /// A parent that ran before all its children had returned would find some dead, and fail again.
+    pub(super) fn finish_retry(&mut self, job: Link, record: &ItemRecord) {
+        if record.life().retry != Some(Retry::Restarting) {
+            if !self.agenda.is_walking(job) {
+                self.revive(job, record, Start::Resume);
+            }
+        } else if !record.has_children() {
+            let has_results = self.change(job.queue, |queue, _| {
+                queue.with_work(|work, _| {
+                    let flows = work.flows.as_mut()?;
+                    flows.drop_results(job.id, RESULTS_PER_LOOK);
+                    flows.results.has(job.id).then_some(())
+                })?
+            });
+            match has_results.flatten() {
+                Some(()) => self.agenda.pause_walk(job, Link::FIRST),
+                None => self.revive(job, record, Start::Restart),
+            }
+        }
+    }
+
+    fn revive(&mut self, job: Link, record: &ItemRecord, start: Start) {
+        let is_flawed = self.record_of(job).is_some_and(|it| it.life().is_flawed);
+        self.change(job.queue, |queue, _| {
+            queue.with_work(|work, ready| work.revive(ready, job.id, start == Start::Restart))
+        });
+        self.note_flaw(record.parent(), [is_flawed, false]);
+    }
+}

@@ -1,0 +1,94 @@
+//! Why a retry has left jobs dead, in the words that all clients print.
+
+use std::collections::BTreeMap;
+
+use crate::core::jobs::queue::{LeftDead, Obstacle};
+use crate::model::text::shown;
+use crate::net::proto::{self, left_dead::Reason};
+use crate::server::callers::Right;
+use crate::server::monitor::Viewer;
+
+/// How many jobs stay dead for each obstacle, and the first of them.
+#[derive(Default)]
+pub(super) struct Tally(BTreeMap<Obstacle, (u32, LeftDead)>);
+
+impl Tally {
+    pub(super) fn add(&mut self, all: impl IntoIterator<Item = LeftDead>) {
+        all.into_iter().for_each(|it| self.0.entry(it.obstacle).or_insert((0, it)).0 += 1);
+    }
+
+    pub(super) fn count(&self) -> u32 {
+        self.0.values().map(|(count, _)| count).sum()
+    }
+
+    pub(super) fn shown_to(self, viewer: &Viewer) -> Vec<proto::LeftDead> {
+        let entry = |(count, first): (u32, LeftDead)| {
+            let (reason, message) = explained(&first, viewer);
+            proto::LeftDead { reason: reason.into(), count, id: first.id, message }
+        };
+        self.0.into_values().map(entry).collect()
+    }
+}
+
+fn explained(
+    LeftDead { obstacle, culprit: (queue, id, task), .. }: &LeftDead,
+    viewer: &Viewer,
+) -> (Reason, String) {
+    let (job, name, task) = match viewer.has(Right::Any, queue) {
+        true => (
+            format!("job {id} in {}", shown(queue.to_string())),
+            shown(queue.to_string()).to_string(),
+            shown(task.clone()).to_string(),
+        ),
+        false => {
+            ("a job of its flow in another queue".to_owned(), "QUEUE".to_owned(), "TASK".to_owned())
+        }
+    };
+    let choose = "retry with --resume to keep its saved steps, or with --from-start to repeat them";
+    match obstacle {
+        Obstacle::FlowEnded => (
+            Reason::FlowEnded,
+            format!(
+                "{job} was cancelled or has expired, and its flow ended with it: retry that job by its id"
+            ),
+        ),
+        Obstacle::Outdated => (
+            Reason::Outdated,
+            format!(
+                "{job} is outdated, because a later job with its key has run: to run it all the same, let that one end, and free the key"
+            ),
+        ),
+        Obstacle::KeyUsed => (
+            Reason::KeyUsed,
+            format!(
+                "the key of {job} was used since: let the other job with it end, or free the key if it is kept"
+            ),
+        ),
+        Obstacle::UndoesNotSet => (
+            Reason::UndoesNotSet,
+            format!(
+                "the failure handler of {job} has begun, and may have undone its saved steps: say if it does, by the task's option `undoes` \
+                 or by `ftqueue set {name} --undoes {task}=true` (or false); or {choose}"
+            ),
+        ),
+        Obstacle::NotUndone => (
+            Reason::NotUndone,
+            format!(
+                "the work of {job} was not wholly undone, because a failure handler has failed, or a child was cancelled or removed: \
+                 retry that handler first; or {choose}"
+            ),
+        ),
+        Obstacle::Gone => (
+            Reason::Gone,
+            format!(
+                "{job} is being removed, or is the failure handler of a job that is gone: only its id retries such a handler"
+            ),
+        ),
+        Obstacle::OutOfReach => (
+            Reason::OutOfReach,
+            format!(
+                "the flow of {job} begins in a queue that you cannot manage, or over 100 jobs above it: retry its first job"
+            ),
+        ),
+    }
+}
