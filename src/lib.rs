@@ -28,12 +28,13 @@ mod test_tools;
 
 pub use client::{
     Answered, Batch, CallError, Cause, Change, ChildResult, Children, Client, ClientOptions,
-    Commit, Endpoint, Filter, Flow, FlowAction, FlowChange, InvalidBatch, InvalidEndpoint,
-    ItemState, Job, JobFailure, JobId, JobSource, Joined, KeyInfo, Leases, Moved, Named, NewJob,
-    NewSchedule, NewSignal, NewSubscription, Outcome, Overrides, Page, Policy, Progress, Published,
-    QueueInfo, QueueUpdate, Rate, ReceiveOptions, Received, Release, Results, ResultsOf, Save,
-    Saved, Schedule, Selection, Sent, Signal, SignalValue, SignalWait, Signalled, Spawn,
-    Subscription, Target, TestServer, TimedOut, Trouble, WaitState, Worker,
+    Commit, Endpoint, Filter, Flow, FlowAction, FlowChange, HandlerState, InvalidBatch,
+    InvalidEndpoint, ItemState, Job, JobFailure, JobId, JobSource, Joined, KeyInfo, Leases,
+    LeftDead, LeftDeadReason, Moved, Named, NewJob, NewSchedule, NewSignal, NewSubscription,
+    Outcome, Overrides, Page, Policy, Progress, Published, QueueInfo, QueueUpdate, Rate,
+    ReceiveOptions, Received, Release, Results, ResultsOf, RetryMode, Save, Saved, Schedule,
+    Selection, Sent, Signal, SignalValue, SignalWait, Signalled, Spawn, Subscription, Target,
+    TestServer, TimedOut, Trouble, WaitState, Worker,
 };
 pub use model::operation::{QueueId, RequestName};
 

@@ -126,6 +126,14 @@ impl Failure {
         )
     }
 
+    /// The job that was read at this position belongs to another task.
+    pub(super) fn of_other_task(task: &str, sequence: u64) -> Self {
+        let message = format!("no job of the task '{task}' has this id");
+        let failure =
+            Self::of_this_side(FailureCause::Replica, Code::NotFound, "ITEM_NOT_FOUND", message);
+        Self { outcome: Outcome::Executed { sequence }, ..failure }
+    }
+
     /// The replica's answer makes no sense.
     pub(crate) fn bad_answer(message: &str) -> Self {
         Self::of_this_side(FailureCause::Replica, Code::Internal, "BAD_ANSWER", message.to_owned())

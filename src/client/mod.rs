@@ -44,7 +44,7 @@ use std::fmt;
 use std::future::{Future, pending};
 use std::pin::{Pin, pin};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use tokio::time::{Instant, timeout_at};
@@ -70,11 +70,12 @@ pub(crate) use location::Location;
 pub(crate) use named_push::NamedPush;
 pub use options::ClientOptions;
 pub use queues::{
-    Cause, Change, ChildResult, Children, Commit, Filter, FlowAction, FlowChange, ItemState, Job,
-    JobFailure, JobId, JobSource, KeyInfo, Leases, Moved, NewJob, NewSchedule, NewSignal,
-    NewSubscription, Overrides, Page, Policy, Progress, Published, QueueInfo, QueueUpdate, Rate,
-    ReceiveOptions, Received, Release, Results, ResultsOf, Save, Saved, Schedule, Selection,
-    Signal, SignalWait, Signalled, Subscription, Target, WaitState,
+    Cause, Change, ChildResult, Children, Commit, Filter, FlowAction, FlowChange, HandlerState,
+    ItemState, Job, JobFailure, JobId, JobSource, KeyInfo, Leases, LeftDead, LeftDeadReason, Moved,
+    NewJob, NewSchedule, NewSignal, NewSubscription, Overrides, Page, Policy, Progress, Published,
+    QueueInfo, QueueUpdate, Rate, ReceiveOptions, Received, Release, Results, ResultsOf, RetryMode,
+    Save, Saved, Schedule, Selection, Signal, SignalWait, Signalled, Subscription, Target,
+    WaitState,
 };
 pub(crate) use queues::{is_removed_first, publish_request, push_request};
 pub use test_server::{Sent, TestServer};
@@ -182,7 +183,7 @@ struct Inner {
     /// Until the cluster is known to have this library's [`release`].
     must_check: AtomicBool,
     /// See [`Client::skipped_retries`].
-    skipped: AtomicU64,
+    skipped: queues::Skipped,
     unanswered: queues::Unanswered,
 }
 

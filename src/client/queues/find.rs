@@ -2,11 +2,13 @@
 
 use std::time::SystemTime;
 
-use super::{ItemState, Job, Page, number, page};
+use super::{ItemState, Job, Page, RetryMode, number, page};
 use crate::client::{Answered, CallError, Client};
 use crate::model::operation::work::limits::MAX_TOUCHED;
 use crate::net::proto::change_items_request::Action;
-use crate::net::proto::{ChangeItemsRequest, FindItemsRequest, ItemFilter, JobId, item_filter};
+use crate::net::proto::{
+    self, ChangeItemsRequest, FindItemsRequest, ItemFilter, JobId, item_filter,
+};
 
 /// Which jobs are meant. A job must match all that is given, so the default matches all jobs.
 #[derive(Clone, PartialEq, Default, Debug)]
@@ -129,9 +131,18 @@ pub struct Selection {
     states: Vec<i32>,
     /// The first lease after the search began; 0 without a search.
     next_lease: u64,
+    /// Whether a retry leaves out cancelled and expired jobs.
+    pub(crate) failed_only: bool,
+    pub(super) mode: proto::RetryMode,
 }
 
 impl Selection {
+    /// How those with saved work go on after a retry, or after a move back to their source.
+    #[must_use]
+    pub fn retry_mode(self, mode: RetryMode) -> Self {
+        Self { mode: mode.into(), ..self }
+    }
+
     /// The jobs' ids, rising.
     pub fn ids(&self) -> &[u64] {
         &self.ids
@@ -148,7 +159,13 @@ impl FromIterator<u64> for Selection {
         let mut ids = Vec::from_iter(ids);
         ids.sort_unstable();
         ids.dedup();
-        Self { ids, states: Vec::new(), next_lease: 0 }
+        Self {
+            ids,
+            states: Vec::new(),
+            next_lease: 0,
+            failed_only: false,
+            mode: proto::RetryMode::Unspecified,
+        }
     }
 }
 
@@ -156,13 +173,14 @@ impl FromIterator<u64> for Selection {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Change {
-    /// Dead jobs become ready. Their attempts count from 0.
+    /// Dead jobs return, each with its whole flow. Their attempts count from 0. A cancelled or expired job returns only if its
+    /// id, its [key](Filter::key) or its [cause](Filter::cause) was given. [`Client::left_dead`] says why others stay dead.
     Retry,
     /// The same, and delayed jobs become ready at once.
     RetryNow,
-    /// Jobs become dead, with the error `cancelled`. A [`Worker`](crate::Worker) stops such a job within about 2 s.
+    /// Jobs and their descendants become dead, with the error `cancelled`. A [`Worker`](crate::Worker) stops such a job within about 2 s.
     Cancel,
-    /// Jobs are removed, leased ones too.
+    /// Jobs are removed with their descendants. One that others wait for is cancelled, and leaves once it is settled.
     Remove,
 }
 
@@ -214,7 +232,16 @@ impl Client {
             (request.page_token, next_lease) =
                 (page.next_page_token, page.next_lease.min(next_lease));
             if request.page_token.is_empty() {
-                return Ok(Selection { ids, states: filter.0.states.clone(), next_lease });
+                let ItemFilter { states, key, cause, .. } = &filter.0;
+                let (failed_only, mode) =
+                    (key.is_empty() && *cause == 0, proto::RetryMode::Unspecified);
+                return Ok(Selection {
+                    ids,
+                    states: states.clone(),
+                    next_lease,
+                    failed_only,
+                    mode,
+                });
             }
         }
     }
@@ -234,23 +261,27 @@ impl Client {
         selected: &Selection,
         mut progress: impl FnMut((u64, u64)),
     ) -> Result<u64, CallError> {
-        let (action, before_lease) = match change {
-            Change::Retry => (Action::Retry, selected.next_lease),
-            Change::RetryNow => (Action::RetryNow, selected.next_lease),
-            Change::Cancel => (Action::Cancel, 0),
-            Change::Remove => (Action::Remove, 0),
+        let mut request = ChangeItemsRequest {
+            queue: queue.to_owned(),
+            states: selected.states.clone(),
+            ..Default::default()
         };
+        request.set_action(match change {
+            Change::Retry => Action::Retry,
+            Change::RetryNow => Action::RetryNow,
+            Change::Cancel => Action::Cancel,
+            Change::Remove => Action::Remove,
+        });
+        if matches!(change, Change::Retry | Change::RetryNow) {
+            (request.before_lease, request.failed_only) =
+                (selected.next_lease, selected.failed_only);
+            request.set_mode(selected.mode);
+        }
         let (mut seen, mut changed) = (0, 0);
         for ids in selected.ids.chunks(MAX_TOUCHED) {
-            let request = ChangeItemsRequest {
-                queue: queue.to_owned(),
-                action: action.into(),
-                ids: ids.to_vec(),
-                states: selected.states.clone(),
-                before_lease,
-            };
+            let request = ChangeItemsRequest { ids: ids.to_vec(), ..request.clone() };
             let answer = self.call(request).await.typed(Some)?.answer;
-            self.note_skipped(answer.skipped);
+            self.note_skipped(answer.skipped, answer.left_dead);
             changed += u64::from(answer.changed);
             seen += ids.len() as u64;
             progress((seen, changed));

@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime};
 
 use super::saved::{Children, JobFailure, JobId, Progress, Saved};
 use super::signals::{Signal, SignalWait, WaitState};
-use super::types::ItemState;
+use super::types::{HandlerState, ItemState};
 use super::{duration, given, time};
 use crate::net::proto;
 
@@ -62,8 +62,8 @@ impl NewJob {
         self
     }
 
-    /// Its key: up to 100 bytes; empty for none. It is skipped, with the id 0, if a job with this key waits in the queue. See
-    /// also [`QueueUpdate::keep_keys`](crate::QueueUpdate::keep_keys).
+    /// Its key: up to 100 bytes; empty for none. It is skipped, with the id 0, if a job with this key waits in the queue. If
+    /// that one has begun, this one waits for its end. See also [`Self::keep_key`].
     #[must_use]
     pub fn key(mut self, key: impl Into<String>) -> Self {
         self.0.key = key.into();
@@ -88,11 +88,33 @@ impl NewJob {
         self
     }
 
-    /// Debounce: if the job that waits with its [key](Self::key) was sent with this option too, that one is removed, and this
-    /// one is stored. It needs a key.
+    /// Debounce: if an earlier job with its [key](Self::key) was sent with this option too, this one is stored, and that one is
+    /// removed. If that one has begun, it is cancelled first, once it neither runs nor waits for children. It needs a key.
     #[must_use]
     pub fn replace(mut self, replace: bool) -> Self {
         self.0.replace = replace;
+        self
+    }
+
+    /// Its own [`keep_keys`](crate::QueueUpdate::keep_keys). It counts only in a queue that has neither that nor a `key_window`.
+    #[must_use]
+    pub fn keep_key(mut self, time: Duration) -> Self {
+        self.0.keep_key = Some(duration(time));
+        self
+    }
+
+    /// Likewise its own [`key_window`](crate::QueueUpdate::key_window), which wins over [`Self::keep_key`].
+    #[must_use]
+    pub fn key_window(mut self, time: Duration) -> Self {
+        self.0.key_window = Some(duration(time));
+        self
+    }
+
+    /// Whether its task has a [failure handler](crate::Worker::on_failure). It then gets one even if it dies before the first
+    /// worker has told the queue.
+    #[must_use]
+    pub fn on_failure(mut self, has_handler: bool) -> Self {
+        self.0.on_failure = has_handler;
         self
     }
 
@@ -157,11 +179,14 @@ pub struct Job {
     is_suspect: bool,
     max_attempts: Option<u32>,
     is_child: bool,
+    handler: Option<HandlerState>,
+    is_outdated: bool,
     /// These are boxed, because few jobs have them.
     source: Option<Box<JobSource>>,
     saved: Option<Box<Saved>>,
     parent: Option<Box<JobId>>,
-    failure: Option<Box<JobFailure>>,
+    /// With the dead job's checkpoint.
+    failure: Option<Box<(JobFailure, Vec<u8>)>>,
 }
 
 /// The queue in which a job died. If it has died in several, this is the first one.
@@ -227,7 +252,8 @@ impl Job {
         self.worker.as_deref()
     }
 
-    /// If it is ready, but its group has no capacity: the id of the job that it waits for. Only a listed job can say so.
+    /// The id of the job that it waits for. If it is ready, that one takes its group's capacity. Otherwise that one has its
+    /// key's turn, or is its failure handler. Only a listed job can say so.
     pub fn waits_for(&self) -> Option<u64> {
         self.waits_for
     }
@@ -297,7 +323,24 @@ impl Job {
 
     /// If it is a [failure handler's](crate::QueueUpdate::on_failure) job: the death that it is for.
     pub fn failure(&self) -> Option<&JobFailure> {
-        self.failure.as_deref()
+        self.failure.as_deref().map(|(failure, _)| failure)
+    }
+
+    /// If it is a failure handler's job that a worker has received: the dead job's checkpoint. [`Self::failure_step`] reads that
+    /// of a flow.
+    pub fn failure_checkpoint(&self) -> &[u8] {
+        self.failure.as_deref().map_or(&[], |(_, checkpoint)| checkpoint)
+    }
+
+    /// If it is dead or a dead letter, and gets a failure handler: how far that is.
+    pub fn handler(&self) -> Option<HandlerState> {
+        self.handler
+    }
+
+    /// Whether it is dead, and a later job with its key has ended since. No retry takes it until that key is
+    /// [freed](crate::Client::free_key).
+    pub fn is_outdated(&self) -> bool {
+        self.is_outdated
     }
 
     /// Whether another job has started it as a child.
@@ -321,6 +364,8 @@ impl From<proto::Item> for Job {
         let source = |proto::Source { queue, id, attempts }| JobSource { queue, id, attempts };
         Self {
             state: item.state().into(),
+            handler: HandlerState::of(item.handler()),
+            is_outdated: item.outdated,
             id: item.id,
             lease: item.lease,
             queue: item.queue,
@@ -351,7 +396,10 @@ impl From<proto::Item> for Job {
             is_child: item.child,
             saved: item.saved.map(|saved| Box::new(saved.into())),
             parent: item.parent.map(|it| Box::new(JobId { queue: it.queue, id: it.id })),
-            failure: item.failure.map(|it| Box::new(it.into())),
+            failure: item.failure.map(|mut it| {
+                let checkpoint = std::mem::take(&mut it.checkpoint);
+                Box::new((it.into(), checkpoint))
+            }),
         }
     }
 }

@@ -45,8 +45,8 @@ impl Client {
     }
 
     /// Frees a key that is kept after its job's ack or in a window, and gives in how many scopes it was kept. An empty scope means
-    /// all. Without a window, a job that still has the key goes on holding it. Not tried again if it may have been executed:
-    /// another job can have used the key since.
+    /// all. Its dead jobs are no longer [outdated](crate::Job::is_outdated). Without a window, a job that still has the key goes on holding it.
+    /// Not tried again if it may have been executed: another job can have used the key since.
     ///
     /// # Errors
     /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` if there is no such queue.

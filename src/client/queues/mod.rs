@@ -34,6 +34,8 @@ pub use self::moves::Moved;
 pub use self::overrides::Overrides;
 pub(super) use self::receive::Unanswered;
 pub use self::release::Release;
+pub(super) use self::retry::Skipped;
+pub use self::retry::{LeftDead, LeftDeadReason, RetryMode};
 pub use self::save::{ChildResult, Results, ResultsOf, Save};
 pub use self::saved::{Children, JobFailure, JobId, Progress, Saved, Target};
 pub use self::schedules::{NewSchedule, Schedule};
@@ -42,8 +44,8 @@ pub use self::signals::{NewSignal, Signal, SignalWait, Signalled, WaitState};
 pub(crate) use self::topics::publish_request;
 pub use self::topics::{NewSubscription, Published, Subscription};
 pub use self::tree::{FlowAction, FlowChange};
-pub use self::types::{ItemState, Page};
-use super::{Answered, CallError, Called, Client, Named, NamedPush};
+pub use self::types::{HandlerState, ItemState, Page};
+use super::{Answered, CallError, Called, Client, Failure, Named, NamedPush};
 use crate::net::proto::get_item_request::By;
 use crate::net::proto::{
     AckRequest, AckResponse, DeleteQueueRequest, GetItemRequest, GetQueueRequest, ListItemsRequest,
@@ -223,9 +225,20 @@ impl Client {
         queue: &str,
         job: impl Into<Target<'a>>,
     ) -> Result<Answered<Job>, CallError> {
-        let (by, key_scope) = job.into().fields(By::Id, By::Key);
+        let (by, key_scope, task) = job.into().fields(By::Id, By::Key);
         let request = GetItemRequest { queue: queue.to_owned(), by, key_scope, as_text: false };
-        self.call(request).await.typed(|answer| answer.item.map(Job::from))
+        let mut called = self.call(request).await;
+        // `GetItem` takes no task.
+        if let Ok(Answered { answer, sequence, .. }) = &called.result
+            && !task.is_empty()
+            && answer
+                .item
+                .as_ref()
+                .is_some_and(|it| it.task != task && it.headers.get("task") != Some(&task))
+        {
+            called.result = Err(Failure::of_other_task(&task, *sequence));
+        }
+        called.typed(|answer| answer.item.map(Job::from))
     }
 }
 

@@ -14,7 +14,7 @@ pub struct Moved {
     /// How many jobs have moved.
     pub moved: u64,
     /// How many have not: they have no source, that queue is gone, a worker has just got them, their group holds them
-    /// back, they are parents or children, they are integers, or [their keys were used](Client::skipped_retries).
+    /// back, they are parents or children, they are integers, or they [cannot be retried](Client::left_dead).
     pub stayed: u64,
 }
 
@@ -56,9 +56,14 @@ impl Client {
         let mut counts = Moved::default();
         for ids in selected.ids().chunks(MAX_TOUCHED) {
             let (queue, to_queue) = (queue.to_owned(), to.unwrap_or_default().to_owned());
-            let request = MoveItemsByIdRequest { queue, to_queue, ids: ids.to_vec() };
+            let request = MoveItemsByIdRequest {
+                queue,
+                to_queue,
+                ids: ids.to_vec(),
+                mode: selected.mode.into(),
+            };
             let answer = self.call(request).await.typed(Some)?.answer;
-            self.note_skipped(answer.skipped);
+            self.note_skipped(answer.skipped, answer.left_dead);
             let moved = u64::from(answer.moved);
             counts.moved += moved;
             counts.stayed += (ids.len() as u64).saturating_sub(moved);
@@ -90,7 +95,7 @@ impl Client {
             request.page_size = size.try_into().unwrap_or(1);
             let step = Step { request: request.clone(), takes_all: most.is_none() };
             let page = self.call(step).await.typed(Some)?.answer;
-            self.note_skipped(page.skipped);
+            self.note_skipped(page.skipped, page.left_dead);
             counts.moved += u64::from(page.moved);
             counts.stayed += u64::from(page.stayed);
             progress(counts);

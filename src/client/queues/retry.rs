@@ -1,23 +1,110 @@
-//! Retries all dead items of a queue, each once.
-//!
-//! `RetryItems` without ids takes the dead items with the lowest ids. A second such call would take those of the first one that
-//! have died again. So more items than one call takes are listed in the order of their ids, and retried by id.
+//! Retries: how a job goes on, why one stays dead, and the retry of all failed jobs.
 
-use std::sync::atomic::Ordering::Relaxed;
+use std::fmt;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use super::{ItemState, QueueInfo};
+use super::{Change, Filter, ItemState, QueueInfo};
 use crate::client::{CallError, Client};
-use crate::model::operation::work::limits::{MAX_IDS, MAX_TOUCHED};
-use crate::net::proto::RetryItemsRequest;
+use crate::model::operation::work::limits::MAX_TOUCHED;
+use crate::net::proto::left_dead::Reason;
+use crate::net::proto::{self, RetryItemsRequest};
 
 const PAGE: u32 = MAX_TOUCHED as u32;
 
+/// How a retried job goes on if it has saved work. Without one it resumes, unless its failure handler has begun. Then
+/// [`QueueUpdate::undoes`](crate::QueueUpdate::undoes) decides.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum RetryMode {
+    /// It resumes after its saved steps, and so do its descendants.
+    Resume,
+    /// It starts again, without its checkpoint, descendants, results and signals.
+    Restart,
+}
+
+impl From<RetryMode> for proto::RetryMode {
+    fn from(mode: RetryMode) -> Self {
+        match mode {
+            RetryMode::Resume => Self::Resume,
+            RetryMode::Restart => Self::Restart,
+        }
+    }
+}
+
+/// Jobs that retries have left dead for one reason. It displays as its message.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct LeftDead {
+    /// Why they stay dead.
+    pub reason: LeftDeadReason,
+    /// How many do.
+    pub count: u64,
+    /// The id of one of them.
+    pub id: u64,
+    /// For people: why that one stays dead, and the cure.
+    pub message: String,
+}
+
+/// Why a retry leaves a job dead.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum LeftDeadReason {
+    /// An ancestor was cancelled or has expired, and the call does not name it.
+    FlowEnded,
+    /// A later job with the flow's key has run since.
+    Outdated,
+    /// Its key is kept, or another job has it.
+    KeyUsed,
+    /// A failure handler has begun, and its task does not say whether that [undoes](crate::QueueUpdate::undoes) the saved work.
+    UndoesNotSet,
+    /// The saved work was not wholly undone: a handler has failed, or a child was cancelled or removed.
+    NotUndone,
+    /// It is being removed, or it is a failure handler whose job is gone.
+    Gone,
+    /// Its flow begins in a queue that the caller cannot manage, or over 100 jobs above it.
+    OutOfReach,
+    /// One that this version of the client does not know.
+    Unknown,
+}
+
+impl From<proto::LeftDead> for LeftDead {
+    fn from(left: proto::LeftDead) -> Self {
+        let reason = match left.reason() {
+            Reason::FlowEnded => LeftDeadReason::FlowEnded,
+            Reason::Outdated => LeftDeadReason::Outdated,
+            Reason::KeyUsed => LeftDeadReason::KeyUsed,
+            Reason::UndoesNotSet => LeftDeadReason::UndoesNotSet,
+            Reason::NotUndone => LeftDeadReason::NotUndone,
+            Reason::Gone => LeftDeadReason::Gone,
+            Reason::OutOfReach => LeftDeadReason::OutOfReach,
+            Reason::Unspecified => LeftDeadReason::Unknown,
+        };
+        Self { reason, count: left.count.into(), id: left.id, message: left.message }
+    }
+}
+
+impl fmt::Display for LeftDead {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.message)
+    }
+}
+
+/// What a client's retries have left dead. A cluster whose upgrade is held gives only the count.
+#[derive(Default)]
+pub(in crate::client) struct Skipped(Mutex<(u64, Vec<LeftDead>)>);
+
+impl Skipped {
+    fn lock(&self) -> MutexGuard<'_, (u64, Vec<LeftDead>)> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
 impl Client {
-    /// Makes all dead items ready, and gives their number; their attempts count from 0. An item that dies again meanwhile
-    /// stays dead. After each step, `progress` gets the number so far.
+    /// Retries all failed jobs of a queue, each with its flow, and gives their number. Cancelled and expired jobs stay dead,
+    /// and so does one that dies again meanwhile. After each step, `progress` gets the number so far.
     ///
-    /// More than 1,000 items are listed first, which needs the right `read`. Without it, as many items are retried as were
-    /// dead, but one that dies again can be retried instead of another.
+    /// More than 1,000 jobs are searched first, which needs the permission `read`. Without it, one that dies again can be
+    /// retried instead of another.
     ///
     /// # Errors
     /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` if there is no such queue. What earlier steps did stays.
@@ -26,37 +113,56 @@ impl Client {
         queue: &str,
         mut progress: impl FnMut(u64),
     ) -> Result<u64, CallError> {
-        let mut retried = 0;
-        let mut add = |more: u32| {
-            retried += u64::from(more);
-            progress(retried);
-        };
         let dead = self.describe_queue(queue).await?.map_or(0, |it| it.dead);
         let calls = dead.div_ceil(PAGE.into()).max(1);
-        if calls == 1 || !self.retry_listed(queue, &mut add).await? {
-            for _ in 0..calls {
-                add(self.retry_some(queue, &[]).await?);
+        // A second `RetryItems` would take those of the first that have died again.
+        if calls > 1 {
+            match self.select_jobs(queue, &Filter::default().state(ItemState::Dead)).await {
+                Err(error) if error.reason() == "RIGHT_MISSING" => {}
+                found => {
+                    let note = |(_, retried)| progress(retried);
+                    return self.change_jobs(queue, Change::Retry, &found?, note).await;
+                }
+            }
+        }
+        let mut retried = 0;
+        for _ in 0..calls {
+            let more = self.retry_some(queue, &[]).await?;
+            retried += u64::from(more);
+            progress(retried);
+            if more == 0 {
+                break;
             }
         }
         Ok(retried)
     }
 
-    /// Makes up to 100 dead jobs with these ids ready, or else the first 1,000. Gives their number.
+    /// Retries up to 100 dead jobs with these ids, or else the first 1,000 that have failed. Gives their number.
     pub(crate) async fn retry_some(&self, queue: &str, ids: &[u64]) -> Result<u32, CallError> {
         let request = RetryItemsRequest { queue: queue.to_owned(), ids: ids.to_vec() };
         let answer = self.call(request).await.typed(Some)?.answer;
-        self.note_skipped(answer.skipped);
+        self.note_skipped(answer.skipped, answer.left_dead);
         Ok(answer.retried)
     }
 
-    /// How many dead jobs the retries and moves of this client and its clones have left out so far, because their keys were
-    /// used since. That happens only in a queue with `keep_keys`.
+    /// How many jobs the retries and moves of this client and its clones have left dead so far. [`Self::left_dead`] says why.
     pub fn skipped_retries(&self) -> u64 {
-        self.inner.skipped.load(Relaxed)
+        self.inner.skipped.lock().0
     }
 
-    pub(super) fn note_skipped(&self, count: impl Into<u64>) {
-        self.inner.skipped.fetch_add(count.into(), Relaxed);
+    /// The same jobs, with one entry for each reason. The latest reason comes last, and each has its latest message.
+    pub fn left_dead(&self) -> Vec<LeftDead> {
+        self.inner.skipped.lock().1.clone()
+    }
+
+    pub(crate) fn note_skipped(&self, count: impl Into<u64>, left_dead: Vec<proto::LeftDead>) {
+        let (total, reasons) = &mut *self.inner.skipped.lock();
+        *total += count.into();
+        for mut left in left_dead.into_iter().map(LeftDead::from) {
+            let earlier = reasons.extract_if(.., |it| it.reason == left.reason);
+            left.count += earlier.map(|it| it.count).sum::<u64>();
+            reasons.push(left);
+        }
     }
 
     /// None if there is no such queue. Any right on it is enough.
@@ -69,32 +175,6 @@ impl Client {
                 return Ok(found);
             }
             next = page.next;
-        }
-    }
-
-    /// False if the caller lacks the right to list items.
-    async fn retry_listed(
-        &self,
-        queue: &str,
-        add: &mut impl FnMut(u32),
-    ) -> Result<bool, CallError> {
-        let mut next = None;
-        loop {
-            let listed = self.list_jobs(queue, Some(ItemState::Dead), PAGE, next.as_deref()).await;
-            let page = match listed {
-                Err(error) if next.is_none() && error.reason() == "RIGHT_MISSING" => {
-                    return Ok(false);
-                }
-                listed => listed?.answer,
-            };
-            let ids: Vec<u64> = page.entries.iter().map(|job| job.id).collect();
-            for ids in ids.chunks(MAX_IDS) {
-                add(self.retry_some(queue, ids).await?);
-            }
-            next = page.next;
-            if next.is_none() {
-                return Ok(true);
-            }
         }
     }
 }

@@ -31,20 +31,29 @@ pub enum Target<'a> {
         /// Its scope.
         scope: &'a str,
     },
+    /// Its id, if it has this [task](crate::Job::task). All tasks of a queue share its ids, so this finds no other task's job.
+    TaskId {
+        /// The task's name.
+        task: &'a str,
+        /// The id.
+        id: u64,
+    },
 }
 
 impl Target<'_> {
-    /// A request's fields `by` and `key_scope`.
+    /// A request's fields `by`, `key_scope` and `task`.
     pub(super) fn fields<By>(
         self,
         id: fn(u64) -> By,
         key: fn(String) -> By,
-    ) -> (Option<By>, String) {
-        match self {
-            Self::Id(number) => (Some(id(number)), String::new()),
-            Self::Key(text) => (Some(key(text.to_owned())), String::new()),
-            Self::ScopedKey { key: text, scope } => (Some(key(text.to_owned())), scope.to_owned()),
-        }
+    ) -> (Option<By>, String, String) {
+        let (by, scope, task) = match self {
+            Self::Id(number) => (id(number), "", ""),
+            Self::TaskId { task, id: number } => (id(number), "", task),
+            Self::Key(text) => (key(text.to_owned()), "", ""),
+            Self::ScopedKey { key: text, scope } => (key(text.to_owned()), scope, ""),
+        };
+        (Some(by), scope.to_owned(), task.to_owned())
     }
 }
 
@@ -109,7 +118,7 @@ pub struct Progress {
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 #[non_exhaustive]
 pub struct Children {
-    /// They are ready, leased or delayed.
+    /// They are ready, leased or delayed, or dead and not settled yet.
     pub live: u64,
     /// They were acked.
     pub done: u64,
@@ -117,7 +126,7 @@ pub struct Children {
     pub dead: u64,
     /// They were removed without an ack, for example by a purge.
     pub removed: u64,
-    /// Their keys were taken, or later jobs have replaced them.
+    /// Their keys were kept.
     pub skipped: u64,
 }
 

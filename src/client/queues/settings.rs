@@ -189,6 +189,21 @@ impl QueueUpdate {
         self
     }
 
+    /// Whether a task's [failure handler](Self::on_failure) undoes the saved steps and the children of its job; none removes
+    /// the setting. A retry needs it once such a handler has begun: with true the job starts again, and with false it resumes.
+    /// A queue can have 200.
+    #[must_use]
+    pub fn undoes(mut self, task: impl Into<String>, undoes: Option<bool>) -> Self {
+        let task = task.into();
+        self.0.undoes.remove(&task);
+        self.0.remove_undoes.retain(|it| *it != task);
+        match undoes {
+            Some(undoes) => _ = self.0.undoes.insert(task, undoes),
+            None => self.0.remove_undoes.push(task),
+        }
+        self
+    }
+
     /// Adds or replaces an annotation: a text for people and programs, such as an owner. A queue has at most 200, with keys
     /// of 1 to 1,000 bytes, and 64 KiB in all. More are refused with `ANNOTATIONS_FULL`.
     #[must_use]
@@ -332,6 +347,7 @@ pub struct QueueInfo {
     waiting_for_signals: u64,
     on_failure: Vec<String>,
     task_attempts: BTreeMap<String, u32>,
+    undoes: BTreeMap<String, bool>,
     has_default_attempts: bool,
     /// Boxed, because few queues have any.
     overrides: Option<Box<Overrides>>,
@@ -381,6 +397,11 @@ impl QueueInfo {
         &self.task_attempts
     }
 
+    /// What the tasks say of their failure handlers: see [`QueueUpdate::undoes`]. A list of queues lacks that too.
+    pub fn undoes(&self) -> &BTreeMap<String, bool> {
+        &self.undoes
+    }
+
     /// Whether nobody has set its `max_attempts`, so that those of a task can exceed them.
     pub fn has_default_attempts(&self) -> bool {
         self.has_default_attempts
@@ -425,6 +446,7 @@ impl From<proto::Queue> for QueueInfo {
             waiting_for_signals: queue.waiting_for_signals,
             on_failure: queue.on_failure,
             task_attempts: queue.task_attempts.into_iter().collect(),
+            undoes: queue.undoes.into_iter().collect(),
             has_default_attempts: queue.default_attempts,
             overrides: queue.overrides.map(|it| Box::new(it.into())),
             annotations: queue.annotations.into_iter().collect(),

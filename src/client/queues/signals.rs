@@ -93,8 +93,8 @@ pub enum WaitState {
 
 impl Client {
     /// Sends a signal to one job. If the job waits for that name, it runs again. Otherwise it keeps the signal for a later
-    /// wait. A key must belong to exactly one job that is not dead. Counts once, however often it is tried. The caller needs
-    /// the permission `signal`.
+    /// wait. A key means its oldest live job, or else the dead one that a plain retry would take. An id also finds a dead
+    /// letter. Counts once, however often it is tried. The caller needs the permission `signal`.
     ///
     /// ```no_run
     /// # async fn run(client: ftqueue::Client) -> Result<(), ftqueue::CallError> {
@@ -107,7 +107,7 @@ impl Client {
     /// ```
     ///
     /// # Errors
-    /// A [`CallError`]. Its reason is `QUEUE_NOT_FOUND`, `ITEM_NOT_FOUND`, `KEY_AMBIGUOUS` or `JOB_DEAD` if there is no such
+    /// A [`CallError`]. Its reason is `QUEUE_NOT_FOUND`, `ITEM_NOT_FOUND` or `JOB_DEAD` if there is no such
     /// job, and `SIGNALS_FULL` if the job has 32 unread signals, or 32 KiB of them.
     pub async fn send_signal<'a>(
         &self,
@@ -115,9 +115,9 @@ impl Client {
         job: impl Into<Target<'a>>,
         signal: impl Into<NewSignal>,
     ) -> Result<Answered<Signalled>, CallError> {
-        let (by, key_scope) = job.into().fields(By::Id, By::Key);
+        let (by, key_scope, task) = job.into().fields(By::Id, By::Key);
         let mut request =
-            SendSignalRequest { queue: queue.to_owned(), by, key_scope, ..signal.into().0 };
+            SendSignalRequest { queue: queue.to_owned(), by, key_scope, task, ..signal.into().0 };
         if request.one_time_name.is_empty() {
             request.one_time_name = random::name();
         }

@@ -12,12 +12,14 @@ use crate::net::proto::change_flow_request::{Action, By};
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum FlowAction {
-    /// Cancels the job and its descendants, also those that start meanwhile. Only the job itself gets a failure handler.
+    /// Cancels the job. Its descendants end with it, and their failure handlers run before its own.
     Cancel,
-    /// Retries the dead descendants, the deepest first, and then the job if it is dead.
+    /// Retries the job's whole flow, from its topmost dead ancestor. Of a live job, it retries the descendants that have failed.
     Retry,
-    /// Only for a dead job: removes its descendants, its checkpoint and its results, and retries it from the start.
+    /// The same with [`RetryMode::Restart`](crate::RetryMode::Restart), and only for a dead job.
     Restart,
+    /// The same with [`RetryMode::Resume`](crate::RetryMode::Resume).
+    Resume,
 }
 
 /// The counts of [`Client::change_flow`], [`Client::cancel_with_children`] and [`Client::retry_with_children`].
@@ -26,9 +28,9 @@ pub enum FlowAction {
 pub struct FlowChange {
     /// How many of the named jobs have changed.
     pub jobs: u64,
-    /// How many of their descendants have changed.
+    /// How many of their descendants change with them, counted up to about 100,000.
     pub descendants: u64,
-    /// How many descendants should change too, but are in queues on which the caller lacks the permission.
+    /// Only for the retry of a live job: how many failed descendants stay, because the caller cannot manage their queues.
     pub unreached: u64,
     /// How many descendants cannot be retried, because they were removed.
     pub gone: u64,
@@ -48,9 +50,9 @@ impl Add for FlowChange {
 }
 
 impl Client {
-    /// Changes a job and its descendants, in all queues. With a key, a cancel takes all jobs that have it, and the other
-    /// actions the newest one. About twice a second, `progress` gets the counts so far. The caller needs `manage` on all
-    /// queues of the flow.
+    /// Changes a job, also a dead letter. Its descendants follow in all queues. With a key, a cancel takes all live and failed
+    /// jobs that have it, and the other actions the newest one. About twice a second, `progress` gets the counts so far. The
+    /// caller needs `manage` on the queue that has the job. [`Self::left_dead`] says why a retry has left it dead.
     ///
     /// # Errors
     /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` or `ITEM_NOT_FOUND` if there is no such job.
@@ -62,18 +64,24 @@ impl Client {
         action: FlowAction,
         mut progress: impl FnMut(FlowChange),
     ) -> Result<FlowChange, CallError> {
-        let (by, key_scope) = job.into().fields(By::Id, By::Key);
-        let mut request =
-            ChangeFlowRequest { queue: queue.to_owned(), by, key_scope, ..Default::default() };
+        let (by, key_scope, task) = job.into().fields(By::Id, By::Key);
+        let mut request = ChangeFlowRequest {
+            queue: queue.to_owned(),
+            by,
+            key_scope,
+            task,
+            ..Default::default()
+        };
         request.set_action(match action {
             FlowAction::Cancel => Action::Cancel,
             FlowAction::Retry => Action::Retry,
             FlowAction::Restart => Action::Restart,
+            FlowAction::Resume => Action::Resume,
         });
         let mut counts = FlowChange::default();
         loop {
             let page = self.call(request.clone()).await.typed(Some)?.answer;
-            self.note_skipped(page.skipped);
+            self.note_skipped(page.skipped, page.left_dead);
             let (jobs, descendants) = (page.jobs, page.descendants);
             let (unreached, gone) = (page.unreached, page.gone);
             counts = counts + FlowChange { jobs, descendants, unreached, gone };
@@ -98,7 +106,7 @@ impl Client {
         self.change_flows(queue, ids, FlowAction::Cancel, progress).await
     }
 
-    /// The same for a [retry](FlowAction::Retry). So each parent waits for its children again.
+    /// The same for a [retry](FlowAction::Retry).
     ///
     /// # Errors
     /// As [`Self::change_flow`].

@@ -12,9 +12,9 @@ pub enum ItemState {
     Ready,
     /// A worker has it.
     Leased,
-    /// It waits for its due time, for the time of its next attempt, for its children, or for a signal.
+    /// It waits for its due time, for the time of its next attempt, for its children, for a signal, or for another job.
     Delayed,
-    /// Its last attempt failed, or it expired. It stays until it is retried or removed.
+    /// Its last attempt failed, it expired, or it was cancelled. It stays until it is retried or removed.
     Dead,
     /// One that this version of the client does not know.
     Unknown,
@@ -62,6 +62,29 @@ impl From<ItemState> for proto::item::State {
             ItemState::Delayed => Self::Delayed,
             ItemState::Dead => Self::Dead,
             ItemState::Unknown => Self::Unspecified,
+        }
+    }
+}
+
+/// How far the failure handler of a dead job is.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum HandlerState {
+    /// It has not ended.
+    Pending,
+    /// It was acked.
+    Succeeded,
+    /// It is dead, or was removed.
+    Failed,
+}
+
+impl HandlerState {
+    pub(super) fn of(handler: proto::item::Handler) -> Option<Self> {
+        match handler {
+            proto::item::Handler::Pending => Some(Self::Pending),
+            proto::item::Handler::Succeeded => Some(Self::Succeeded),
+            proto::item::Handler::Failed => Some(Self::Failed),
+            proto::item::Handler::Unspecified => None,
         }
     }
 }

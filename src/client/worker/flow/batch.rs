@@ -77,6 +77,12 @@ struct Options {
     ttl: Option<f64>,
     #[serde(default, skip_serializing_if = "is_default")]
     key_scope: String,
+    #[serde(skip_serializing_if = "is_default")]
+    keep_key: Option<f64>,
+    #[serde(skip_serializing_if = "is_default")]
+    key_window: Option<f64>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    on_failure: bool,
 }
 
 fn are_empty(texts: &[String]) -> bool {
@@ -127,8 +133,9 @@ impl Batch {
                         .into(),
                 );
             }
-            let [delay, ttl] =
-                [job.delay, job.ttl].map(|time| Some(proto::length(time?)?.as_secs_f64()));
+            let [delay, ttl, keep_key, key_window] =
+                [job.delay, job.ttl, job.keep_key, job.key_window]
+                    .map(|time| Some(proto::length(time?)?.as_secs_f64()));
             let options = Options {
                 queue,
                 headers: job.headers.into_iter().collect(),
@@ -136,6 +143,9 @@ impl Batch {
                 delay,
                 ttl,
                 key_scope: job.key_scope,
+                keep_key,
+                key_window,
+                on_failure: job.on_failure,
             };
             let mut part = body
                 .jobs
@@ -158,7 +168,17 @@ impl Batch {
 
 impl Part {
     fn job(&self, index: usize) -> (String, NewJob) {
-        let Options { queue, headers, priority, delay, ttl, key_scope } = &self.options;
+        let Options {
+            queue,
+            headers,
+            priority,
+            delay,
+            ttl,
+            key_scope,
+            keep_key,
+            key_window,
+            on_failure,
+        } = &self.options;
         let text = |texts: &[String]| texts.get(index).cloned().unwrap_or_default();
         // The cluster refuses the longest one, and names the field.
         let time = |seconds: &f64| Duration::try_from_secs_f64(*seconds).unwrap_or(Duration::MAX);
@@ -167,8 +187,10 @@ impl Part {
         let mut job = job.priority(*priority).key(text(&self.keys)).group(text(&self.groups));
         if !job.0.key.is_empty() {
             key_scope.clone_into(&mut job.0.key_scope);
+            job = keep_key.iter().map(time).fold(job, NewJob::keep_key);
+            job = key_window.iter().map(time).fold(job, NewJob::key_window);
         }
-        let job = delay.iter().map(time).fold(job, NewJob::delay);
+        let job = delay.iter().map(time).fold(job.on_failure(*on_failure), NewJob::delay);
         (queue.clone(), ttl.iter().map(time).fold(job, NewJob::ttl))
     }
 }
@@ -220,10 +242,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_child_keeps_the_scope_of_its_key_and_cannot_have_max_age() {
+    fn a_child_keeps_the_options_of_its_key_and_its_handler_and_cannot_have_max_age() {
         let (last, mut job) =
             (NewJob::task("all", json!({})), NewJob::task("one", json!({})).key("k"));
-        job.0.key_scope = "one".into();
+        let minutes = Duration::from_mins;
+        job = job.key_scope("one").keep_key(minutes(1)).key_window(minutes(2)).on_failure(true);
         let body = Batch::new("q", [job.clone()]).body(&last).unwrap();
         assert_eq!(serde_json::from_slice::<Body>(&body).unwrap().jobs[0].job(0).1, job);
         job.0.max_age = Some(Default::default());

@@ -24,9 +24,9 @@ const AFTER_ALL: u64 = 1 << 62;
 pub struct Joined<T> {
     /// What the children have returned.
     pub value: T,
-    /// How many children are dead, were removed, or gave no result.
+    /// How many children are dead, were removed, or gave no result though one was expected.
     pub failed: u64,
-    /// How many were skipped, because their keys were taken, or were replaced.
+    /// How many were skipped, because their keys were kept.
     pub skipped: u64,
 }
 
@@ -40,7 +40,8 @@ impl Flow {
     /// Waits for the children since the previous join. Gives their results in the order of the inputs, and then those of
     /// siblings. The results stay in the cluster until this job ends: for very many, use [`Self::fold`].
     ///
-    /// A child that was skipped for its key is no failure if `T` accepts `null` for it, as an `Option` or `()` does.
+    /// A child that was skipped for its key, or acked without a result, is no failure if `T` accepts `null` for it, as an
+    /// `Option` or `()` does.
     ///
     /// The worker needs `read` or `work` on the children's queues. Without that, the job waits until it is granted.
     ///
@@ -52,7 +53,7 @@ impl Flow {
         Ok(values.filter_map(|value| value.or_else(|| T::deserialize(Value::Null).ok())).collect())
     }
 
-    /// As [`Self::join`], with `None` for each child that has failed or was skipped.
+    /// As [`Self::join`], with `None` for each child that has no result.
     ///
     /// A later retry of that child changes the outcome, unless this job has made other calls than steps since.
     ///
@@ -269,7 +270,7 @@ impl Turn<'_> {
         Ok(verdict)
     }
 
-    /// Of the `missing` results, no skip excuses the `needed` ones, unless failures are allowed.
+    /// Of the `missing` results, nothing excuses the `needed` ones, except a skip if failures are allowed.
     fn verdict(
         &mut self,
         allows_failures: bool,
@@ -286,15 +287,22 @@ impl Turn<'_> {
         }
         let skipped = self.log.skipped_by(&self.entry).saturating_sub(self.log.skipped);
         let gaps = *self.entry.failed.get_or_insert_with(|| missing.max(bad));
+        // Results are numbered from 1. So a gap is a plain ack, and no lost result, only if more children are done than that.
+        let spare = gaps.saturating_sub(needed);
+        let acked = children
+            .done
+            .saturating_sub(self.entry.through)
+            .min(gaps.saturating_sub(bad))
+            .min(spare);
         if is_new {
-            let needed = if allows_failures { 0 } else { needed };
-            self.entry.excused = skipped.min(gaps.saturating_sub(needed));
+            self.entry.excused = (skipped + acked).min(if allows_failures { gaps } else { spare });
         }
         let failed = gaps.saturating_sub(self.entry.excused);
         if failed > 0 && !allows_failures {
-            let counted = skipped.saturating_sub(self.entry.excused);
+            let counted = (skipped + acked).saturating_sub(self.entry.excused);
             let mut causes = Children { skipped: counted, ..children }.failures();
-            causes.extend((missing > bad).then(|| format!("{} gave no result", missing - bad)));
+            let silent = missing.saturating_sub(bad + acked);
+            causes.extend((silent > 0).then(|| format!("{silent} gave no result")));
             let first = self.log.first_failure.as_ref().map(describe).unwrap_or_default();
             return Err(self.run.die(format!("{failed} {FAILED}: {}{first}", causes.join(", "))));
         }

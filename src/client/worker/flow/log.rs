@@ -5,13 +5,14 @@ use std::fmt;
 use std::ops::Range;
 use std::time::SystemTime;
 
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::inputs::Inputs;
 use crate::client::worker::results::{LONGEST, is_default};
 use crate::client::worker::saver::NO_SPACE;
-use crate::client::{Children, Job, JobFailure, WaitState};
+use crate::client::{Children, Job, JobFailure, Release, WaitState};
 
 /// The error of a failed join has these words.
 pub(super) const FAILED: &str = "of its children failed";
@@ -44,6 +45,16 @@ struct Checkpoint {
     /// The steps after a join that was judged again, until a run calls them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     kept: Vec<Entry>,
+}
+
+impl Checkpoint {
+    /// None for another format.
+    fn decode(bytes: &[u8]) -> Option<Self> {
+        match bytes {
+            [] => Some(Self { flow: FORMAT, ..Self::default() }),
+            _ => serde_json::from_slice::<Self>(bytes).ok().filter(|it| it.flow == FORMAT),
+        }
+    }
 }
 
 #[derive(Serialize, Deserialize, Clone, PartialEq, Default)]
@@ -93,7 +104,7 @@ pub(super) struct Entry {
     /// It includes skipped children.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) failed: Option<u64>,
-    /// How many of `failed` are no failure: skipped ones whose results were not needed. A stored verdict keeps its count.
+    /// How many of `failed` are no failure: skipped or plainly acked ones whose results were not needed. A stored verdict keeps its count.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) excused: u64,
     /// Set if a signal has ended the wait.
@@ -155,12 +166,7 @@ pub(super) struct Log {
 
 impl Log {
     pub(super) fn of(job: &Job) -> Self {
-        let mut checkpoint = match job.saved().map_or(&[][..], |it| &it.checkpoint) {
-            [] => Some(Checkpoint { flow: FORMAT, ..Checkpoint::default() }),
-            bytes => {
-                serde_json::from_slice::<Checkpoint>(bytes).ok().filter(|it| it.flow == FORMAT)
-            }
-        };
+        let mut checkpoint = Checkpoint::decode(job.saved().map_or(&[], |it| &it.checkpoint));
         // A retry waits again. With the saved timeout, the job would only die again.
         if let Some(saved) = &mut checkpoint {
             saved.log.pop_if(|it| has_died_of(job, it));
@@ -326,6 +332,34 @@ impl Log {
             }
             _ => Ok(()),
         }
+    }
+}
+
+impl Job {
+    /// For a failure handler: what the dead job's [step](crate::Flow::step) of this name has returned. None if it has not saved
+    /// that step, though the step may have begun.
+    ///
+    /// ```
+    /// # async fn refund(charge: &str) {}
+    /// # async fn handle(job: ftqueue::Job) -> Result<(), ftqueue::Release> {
+    /// if let Some(charge) = job.failure_step::<String>("charge")? {
+    ///     refund(&charge).await;
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// The attempt has failed if the value is no `T`, or the checkpoint is not that of a flow.
+    pub fn failure_step<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>, Release> {
+        let unfit = |why: &dyn fmt::Display| {
+            Release::failed(format!("cannot read step '{name:.100}' of the dead job: {why}"))
+        };
+        let Checkpoint { log, kept, .. } = Checkpoint::decode(self.failure_checkpoint())
+            .ok_or_else(|| unfit(&"its checkpoint has another format"))?;
+        let mut entries = log.iter().chain(&kept);
+        let step = entries.find(|it| it.call.kind == "step" && it.call.name == name);
+        step.map(|it| T::deserialize(&it.value).map_err(|error| unfit(&error))).transpose()
     }
 }
 
