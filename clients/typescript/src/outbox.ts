@@ -7,7 +7,7 @@ import { checkOptions } from "./client/settings.js";
 import { type JobOptions, MAX_BYTES, newEvent, type Outgoing, TOO_LARGE } from "./tasks/items.js";
 import { prepared } from "./tasks/sending.js";
 import type { Task } from "./tasks/task.js";
-import { LONGEST_DELAY, millis } from "./time.js";
+import { type Duration, LONGEST_DELAY, millis } from "./time.js";
 
 /** Runs SQL for PostgreSQL, with `$1` for its parameter, in your transaction. */
 export type Query = (sql: string, parameters: string[]) => PromiseLike<unknown>;
@@ -117,7 +117,7 @@ function wrongType({ headers, dueTime }: Item): string | undefined {
 
 /** Why the cluster would refuse the job. The relay would learn that only after the commit. */
 function mistake({ queue = "", topic, item }: Outgoing): string | undefined {
-  const { body, headers, priority = 0, dueTime, delay, ttl } = item;
+  const { body, headers, priority = 0, dueTime, delay, ttl, keepKey = 0, keyWindow = 0 } = item;
   const name = Buffer.byteLength(topic ?? queue);
   const size = body.length + Buffer.byteLength(Object.entries(headers).flat().join(""));
   const ahead = dueTime ? +dueTime - Date.now() : millis(delay ?? 0);
@@ -130,6 +130,7 @@ function mistake({ queue = "", topic, item }: Outgoing): string | undefined {
   if (dueTime && delay !== undefined) return "it cannot have both delay and dueTime";
   if (!(ahead <= LONGEST_DELAY) || Number(dueTime) < 0) return "it cannot be due before 1970, or in more than 366 days";
   if (ttl !== undefined && (millis(ttl) < 1 || millis(ttl) > LONGEST_DELAY)) return "its ttl must be 1 ms to 366 days";
+  if (Math.max(millis(keepKey), millis(keyWindow)) > LONGEST_DELAY) return "its key can be kept for up to 366 days";
   return item.replace && !item.key ? "replace needs a key" : undefined;
 }
 
@@ -141,7 +142,8 @@ function countedFromNow(item: Item): Item {
 }
 
 /** A `NewItem`, as the table has it. The client's calls are JSON, so nothing else here needs protobuf. */
-function protobuf({ body, headers, group, delay, dueTime, priority = 0, key, ttl, replace, keyScope }: Item): Uint8Array {
+function protobuf(item: Item): Uint8Array {
+  const { body, headers, group, delay, dueTime, priority = 0, key, ttl, replace, keyScope, keepKey, keyWindow, onFailure } = item;
   return joined([
     field(1, body),
     // A header that is undefined is left out, as in JSON.
@@ -149,14 +151,21 @@ function protobuf({ body, headers, group, delay, dueTime, priority = 0, key, ttl
       field(2, text === undefined ? text : joined([field(1, name), field(2, text)])),
     ),
     field(3, group),
-    field(4, delay ? time(millis(delay)) : undefined),
+    field(4, duration(delay)),
     field(5, dueTime && time(+dueTime)),
     field(6, Math.abs(priority) * 2 - Number(priority < 0)),
     field(7, key),
-    field(8, ttl ? time(millis(ttl)) : undefined),
+    field(8, duration(ttl)),
     field(10, Number(replace ?? false)),
     field(11, keyScope),
+    field(13, duration(keepKey)),
+    field(14, duration(keyWindow)),
+    field(15, Number(onFailure ?? false)),
   ]);
+}
+
+function duration(given?: Duration): Uint8Array | undefined {
+  return given ? time(millis(given)) : undefined;
 }
 
 /** A `Duration` or a `Timestamp`. */

@@ -46,7 +46,7 @@ test("the request describes the app", async () => {
   const { app, queue } = newApp(options);
   const [events, foreign] = [`${queue}.events`, `${queue}.foreign`];
   app.queue(queue, { lease: "30s", maxAttempts: 0, paused: false, maxLeased: 2 });
-  const charge = app.task("charge", () => {}, { maxAttempts: Infinity, onFailure: () => {} });
+  const charge = app.task("charge", () => {}, { maxAttempts: Infinity, onFailure: () => {}, undoes: true });
   charge.schedule("@yearly", {}, { timeZone: "Asia/Tokyo" });
   app.task("book", () => {}, { queue: events, topics: [`${queue}.*`], lossy: true, maxAttempts: 3 });
   app.task("render", { queue: foreign });
@@ -55,7 +55,7 @@ test("the request describes the app", async () => {
   await app.declare();
   await app.run({ untilEmpty: true, queues: [events] });
 
-  const plain = { onFailure: false, maxAttempts: 0, handlesEvents: false, onlySent: false };
+  const plain = { onFailure: false, maxAttempts: 0, handlesEvents: false, onlySent: false, undoes: undefined };
   for (const { mode, serves, worker, renewal, schedules, ...rest } of requests) {
     assert.deepEqual(rest, {
       app: queue,
@@ -63,7 +63,7 @@ test("the request describes the app", async () => {
       queues: [{ queue, leaseDuration: "30s", maxAttempts: 0, paused: false, policy: { maxLeased: 2 } }],
       subscriptions: [{ queue: events, pattern: `${queue}.*`, lossy: true }],
       tasks: [
-        { ...plain, name: "charge", queue, onFailure: true, maxAttempts: 2 ** 32 - 1 },
+        { ...plain, name: "charge", queue, onFailure: true, undoes: true, maxAttempts: 2 ** 32 - 1 },
         { ...plain, name: "book", queue: events, maxAttempts: 3, handlesEvents: true },
         { ...plain, name: "render", queue: foreign, onlySent: true },
       ],

@@ -167,7 +167,7 @@ test("a burst is saved up, and the rate's count still holds", async () => {
 });
 
 for (const state of ["waiting", "running", "dead"]) {
-  test(`a child that is ${state} counts as ${state === "dead" ? "removed" : "skipped"} once it is replaced`, async () => {
+  test(`a child that is ${state} is never replaced`, async () => {
     const { app, fake } = faked();
     const index = app.task<{ isChild?: boolean }>("index", { key: "same", replace: true });
     index.handle(async ({ isChild }) => {
@@ -181,7 +181,7 @@ for (const state of ["waiting", "running", "dead"]) {
     await fake.run({ throwErrors: false });
     assert(await index.send({}));
     const { children } = await parent.status(id);
-    assert.deepEqual([children.skipped, children.removed], state === "dead" ? [0, 1] : [1, 0]);
+    assert.deepEqual([children.live, children.dead], state === "dead" ? [0, 1] : [1, 0]);
   });
 }
 

@@ -24,11 +24,9 @@ onBoth("each task has its own keys, also for results, signals, cancels and retri
   );
   assert(one && other);
   assert.deepEqual([await one.send({}), await other.send({}), await one.send({})].map(Boolean), [true, true, false]);
-  for (const children of [true, false]) {
-    assert.equal(await one.cancel(SEVEN, { children }), 1);
-    assert.deepEqual([(await one.status(SEVEN)).state, (await other.status(SEVEN)).state], ["dead", "ready"]);
-    assert.equal(await one.retry(SEVEN), 1);
-  }
+  assert.equal(await one.cancel(SEVEN), 1);
+  assert.deepEqual([(await one.status(SEVEN)).state, (await other.status(SEVEN)).state], ["dead", "ready"]);
+  assert.equal(await one.retry(SEVEN), 1);
   await one.signal(SEVEN, "go", 1);
   await other.signal(SEVEN, "go", 2);
   await run();
@@ -53,11 +51,18 @@ for (const pattern of ["new", "*"]) {
     await assert.rejects(index.cancel(SEVEN), { code: "NOT_FOUND" });
     await assert.rejects(index.signal(SEVEN, "go", 1), { code: "NOT_FOUND" });
     await publish("7");
-    await index.signal(SEVEN, "go", 1);
     await index.send({}, SEVEN);
-    await assert.rejects(index.signal(SEVEN, "go", 1), { reason: "KEY_AMBIGUOUS" });
+    await index.signal(SEVEN, "go", 1);
+    await index.signal(SEVEN, "go", 2, { idempotencyKey: "hook" });
+    // Both go to its oldest job, and not to the older one of `bill`.
+    const { items } = await app.client.call("Receive", { queues: [index.queue], maxItems: 3 });
+    assert.deepEqual(
+      items.map(({ saved }) => saved?.signals.length ?? 0),
+      [0, 2, 0],
+    );
+    await app.client.call("Release", { leases: items.map(({ lease }) => lease), untried: true });
     assert.equal(await index.cancel(SEVEN), 2);
-    assert.deepEqual([await index.retry(SEVEN), await index.cancel(SEVEN, { children: false })], [1, 1]);
+    assert.deepEqual([await index.retry(SEVEN), await index.cancel(SEVEN)], [1, 1]);
     assert.equal(await bill.cancel(await bill.send({}, { key: "8" })), 1);
     await assert.rejects(index.retry({ key: "8" }), { code: "NOT_FOUND" });
     assert.equal((await bill.status(SEVEN)).state, "ready");
@@ -122,7 +127,7 @@ for (const hasLetters of [false, true]) {
       return (await mail.status(SEVEN)).state;
     };
     assert.deepEqual([await after(true), await after(true), await after(false)], ["dead", "dead", "gone"]);
-    await assert.rejects(mail.retry(SEVEN), { code: "NOT_FOUND" });
+    await assert.rejects(mail.retry(SEVEN), { reason: "KEY_USED", message: /outdated/ });
     assert.equal(await after(true), "dead");
   });
 }
@@ -223,12 +228,8 @@ test("a task retries its dead letter", async () => {
   await assert.rejects(sms.retry(second), { code: "NOT_FOUND" });
 });
 
-for (const [children, hasLetters] of [
-  [true, true],
-  [false, true],
-  [false, false],
-]) {
-  onBoth(`a task cancels its failed jobs (children: ${children}, dead letters: ${hasLetters})`, async (app, run) => {
+for (const hasLetters of [false, true]) {
+  onBoth(`a task cancels its failed jobs (dead letters: ${hasLetters})`, async (app, run) => {
     const { queue } = app.task("none");
     const place = hasLetters ? `${queue}.dead` : queue;
     if (hasLetters) app.queue(queue, { deadQueue: place });
@@ -243,37 +244,28 @@ for (const [children, hasLetters] of [
     for (const ok of [false, true]) await after(refund.send({ ok }));
     await charge.send({}, SEVEN);
     const counts = [];
-    for (const job of [first, first, SEVEN, SEVEN]) counts.push(await charge.cancel(job, { children }));
+    for (const job of [first, first, SEVEN, SEVEN]) counts.push(await charge.cancel(job));
     assert.deepEqual(counts, [1, 0, 3, 0]);
-    await assert.rejects(refund.cancel(SEVEN, { children }), { code: "NOT_FOUND" });
     const { items } = await app.client.call("FindItems", { queue: place, filter: { cause: "CAUSE_FAILED" } });
     assert.equal(items.map((item) => item.task).join(), "refund");
+    // It is outdated, but has failed too.
+    assert.equal(await refund.cancel(SEVEN), 1);
   });
 }
 
-onBoth("a cancel needs no permission for the dead-letter queue, and one call for a live job", async (app, run) => {
+onBoth("a cancel or a retry is one call, also for a dead letter", async (app, run) => {
   const task = app.task("task", () => assert.fail(), { ...SEVEN, maxAttempts: 1 });
-  const letters = `${task.queue}.dead`;
-  app.queue(task.queue, { deadQueue: letters });
+  app.queue(task.queue, { deadQueue: `${task.queue}.dead` });
   const id = await task.send({});
   await run();
   const call = app.client.call.bind(app.client);
-  let [calls, denied] = [0, ""];
-  app.client.call = (method, request, ...more) => {
-    calls++;
-    const isDenied = method === denied && (method === "GetQueue" || (request as { queue?: string }).queue === letters);
-    return isDenied ? Promise.reject(new CallError("no", "PERMISSION_DENIED", "RIGHT_MISSING")) : call(method, request, ...more);
+  const calls: string[] = [];
+  app.client.call = (method, ...more) => {
+    calls.push(method);
+    return call(method, ...more);
   };
-  for (const children of [true, false]) {
-    const live = await task.send({});
-    calls = 0;
-    assert.deepEqual([await task.cancel(live, { children }), calls], [1, 1]);
-  }
-  for (denied of ["GetQueue", "FindItems", "GetItem", "ChangeItems"]) {
-    await task.send({});
-    assert.equal(await task.cancel(SEVEN), 1);
-  }
-  await assert.rejects(task.cancel(id), { code: "NOT_FOUND" });
+  assert.deepEqual([await task.cancel(id), await task.retry(SEVEN), await task.cancel(SEVEN)], [1, 1, 1]);
+  assert.deepEqual(calls, Array(3).fill("ChangeFlow"));
 });
 
 test("a result stays for its own task's time", async () => {
@@ -289,15 +281,15 @@ test("a result stays for its own task's time", async () => {
 
 for (const allowFailures of [false, true]) {
   onBoth(`a skipped child is no failure of its join (allowFailures: ${allowFailures})`, async (app, run) => {
-    const child = app.task("child", () => 1, { key: "same" });
+    const child = app.task("child", () => 1, { keepKeys: "1h" });
     const flow = async (_: object, job: Job) => {
       const seen = [];
       for (const name of ["first", "second"]) {
-        await job.spawn(name, child, [{}, {}]);
+        await job.spawn(name, child, [{}, {}], { key: name });
         const joined = await job.join(child, { allowFailures });
         seen.push([allowFailures ? joined : [joined[0], null], joined.failed, joined.skipped]);
       }
-      return [...seen, await job.fold("sum", child, [{}, {}], 0, (sum, n) => sum + n, { allowFailures: true })];
+      return [...seen, await job.fold("sum", child, [{}, {}], 0, (sum, n) => sum + n, { allowFailures: true, key: "sum" })];
     };
     const parent = app.task("parent", flow, { keepResult: "1h" });
     const id = await parent.send({});
@@ -308,7 +300,7 @@ for (const allowFailures of [false, true]) {
 }
 
 onBoth("a flow that reads the result of a skipped child is dead at once", async (app, run) => {
-  const child = app.task("child", (_: { n: number }) => 1, { key: ({ n }) => `${n}` });
+  const child = app.task("child", (_: { n: number }) => 1, { key: ({ n }) => `${n}`, keepKeys: "1h" });
   const twice = (n: number) => [{ n }, { n }];
   const join = app.task("join", async (_, job) => {
     await job.spawn("all", child, twice(1));
@@ -326,12 +318,12 @@ onBoth("a flow that reads the result of a skipped child is dead at once", async 
 });
 
 onBoth("a skipped child is only logged if nothing reads its result", async (app, run, log) => {
-  const pay = app.task("pay", () => {}, { key: "same" });
+  const pay = app.task("pay", () => {}, { keepKeys: "1h" });
   const flow = async (_: object, job: Job) => {
-    await job.spawn("read by nothing", pay, [{}, {}, {}]);
+    await job.spawn("read by nothing", pay, [{}, {}, {}], { key: "a" });
     const { length } = await job.join(pay);
-    await job.spawn("no results", pay, [{}, {}], { results: false });
-    return [length, await job.join(pay), await job.fold("crawl", pay, [{}, {}], 0, (n) => n + 1, { siblings: true })];
+    await job.spawn("no results", pay, [{}, {}], { results: false, key: "b" });
+    return [length, await job.join(pay), await job.fold("crawl", pay, [{}, {}], 0, (n) => n + 1, { siblings: true, key: "c" })];
   };
   const parent = app.task("parent", flow, { keepResult: "1h" });
   const id = await parent.send({});

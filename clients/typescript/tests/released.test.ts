@@ -86,6 +86,16 @@ for (const defaults of [undefined, "0.6"]) {
   });
 }
 
+test("a send of the released code counts once if this code repeats it with the task's settings", async () => {
+  const { options } = await startCluster(1);
+  const Released: typeof App = (await import(pathToFileURL(join(old, "dist/index.js")).href)).App;
+  const send = (app: App) => {
+    app.queue("default", { keepKeys: "1h" });
+    return app.task("charge", () => {}, { key: "7", onFailure() {} }).send({}, { idempotencyKey: "order-7" });
+  };
+  assert.deepEqual([await send(new Released(options)), await send(new App(options))], [1n, 1n]);
+});
+
 test("the released API is kept, but for the upgrade steps", () => {
   const released = ofPackage(old);
   assert(released.has("WorkOptions.concurrency: number"));

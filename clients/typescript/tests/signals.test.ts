@@ -166,7 +166,7 @@ onBoth("a failure handler gets each death, with the arguments if they fit", asyn
   await task.send({ at: new Date(0) });
   const items = ["task", "task.on_failure"].map((name) => ({ key: name, headers: { task: name } }));
   await app.client.call("Push", { queue: task.queue, items });
-  assert.equal(await task.cancel({ key: "task" }, { children: false }), 1);
+  assert.equal(await task.cancel({ key: "task" }), 1);
   await until("both handlers have run", () => run().then(() => got.length >= 2));
   assert.deepEqual(got.sort(), [
     [1n, "failed", "no", { at: new Date(0) }],
@@ -239,7 +239,7 @@ onBoth("the first cause survives nested joins, and a step in a catch is not lost
   assert.match(log.join(), /step 'undo' does not run.*onFailure/);
 });
 
-onBoth("a cancelled flow shows no progress, fires one handler, and can start again by its key", async (app, run) => {
+onBoth("a cancelled flow shows no progress, fires no handler for idle children, and can start again", async (app, run) => {
   const failures: string[] = [];
   const onFailure = ({ task }: Failure) => failures.push(task);
   const child = app.task("child", () => {}, { delay: "1h", onFailure });
@@ -254,11 +254,8 @@ onBoth("a cancelled flow shows no progress, fires one handler, and can start aga
   );
   await parent.send({});
   await run();
-  assert.equal(await parent.cancel({ key: "flow" }), 3);
+  assert.equal(await parent.cancel({ key: "flow" }, { children: false }), 3);
   await run();
-  // A cluster gives the children 10 s to stop.
-  for (const deadline = Date.now() + 60_000; !failures.length && Date.now() < deadline; await run())
-    await new Promise((resolve) => setTimeout(resolve, 200));
   const { done, total } = await parent.status({ key: "flow" });
   assert.deepEqual([done, total, failures], [0, 2, ["parent"]]);
   await parent.retry({ key: "flow" }, { fromStart: true });

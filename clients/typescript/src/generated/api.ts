@@ -65,6 +65,9 @@ export interface NewItemInput {
   replace?: boolean;
   keyScope?: string;
   maxAge?: Duration;
+  keepKey?: Duration;
+  keyWindow?: Duration;
+  onFailure?: boolean;
 }
 
 export interface RequestNameInput {
@@ -207,15 +210,17 @@ export interface SendSignalRequest {
   text?: string;
   oneTimeName?: string;
   keyScope?: string;
+  task?: string;
 }
 
 export interface ChangeFlowRequest {
   queue?: string;
   id?: bigint | number;
   key?: string;
-  action?: "ACTION_CANCEL" | "ACTION_RETRY" | "ACTION_RESTART";
+  action?: "ACTION_CANCEL" | "ACTION_RETRY" | "ACTION_RESTART" | "ACTION_RESUME";
   pageToken?: string;
   keyScope?: string;
+  task?: string;
 }
 
 export interface SetQueueRequest {
@@ -234,6 +239,8 @@ export interface SetQueueRequest {
   taskAttempts?: Record<string, number>;
   defaultAttempts?: boolean;
   overrideDeclared?: boolean;
+  undoes?: Record<string, boolean>;
+  removeUndoes?: string[];
 }
 
 export interface PolicyInput {
@@ -338,6 +345,8 @@ export interface ChangeItemsRequest {
   ids?: (bigint | number)[];
   states?: ("STATE_READY" | "STATE_LEASED" | "STATE_DELAYED" | "STATE_DEAD")[];
   beforeLease?: bigint | number;
+  mode?: "RETRY_MODE_RESUME" | "RETRY_MODE_RESTART";
+  failedOnly?: boolean;
 }
 
 export interface GetKeyRequest {
@@ -377,6 +386,7 @@ export interface MoveItemsByIdRequest {
   queue?: string;
   toQueue?: string;
   ids?: (bigint | number)[];
+  mode?: "RETRY_MODE_RESUME" | "RETRY_MODE_RESTART";
 }
 
 export interface SetScheduleRequest {
@@ -449,6 +459,7 @@ export interface DeclaredTaskInput {
   maxAttempts?: number;
   handlesEvents?: boolean;
   onlySent?: boolean;
+  undoes?: boolean;
 }
 
 export interface CheckReleaseRequest {
@@ -675,6 +686,8 @@ export interface Item {
   failure?: Failure;
   keyScope: string;
   removeTime?: Date;
+  handler?: "HANDLER_PENDING" | "HANDLER_SUCCEEDED" | "HANDLER_FAILED";
+  outdated: boolean;
 }
 
 export interface Source {
@@ -734,6 +747,7 @@ export interface Failure {
   error: string;
   attempts: number;
   key: string;
+  checkpoint: Uint8Array;
 }
 
 export interface AckResponse {
@@ -797,6 +811,14 @@ export interface ChangeFlowResponse {
   nextPageToken: string;
   sequence: bigint;
   skipped: bigint;
+  leftDead: LeftDead[];
+}
+
+export interface LeftDead {
+  reason?: "REASON_FLOW_ENDED" | "REASON_OUTDATED" | "REASON_KEY_USED" | "REASON_UNDOES_NOT_SET" | "REASON_NOT_UNDONE" | "REASON_GONE" | "REASON_OUT_OF_REACH";
+  count: number;
+  id: bigint;
+  message: string;
 }
 
 export interface SetQueueResponse {
@@ -824,6 +846,7 @@ export interface Queue {
   overrides?: Overrides;
   taskAttempts: Record<string, number>;
   defaultAttempts: boolean;
+  undoes: Record<string, boolean>;
 }
 
 export interface Policy {
@@ -922,6 +945,7 @@ export interface ChangeItemsResponse {
   changed: number;
   sequence: bigint;
   skipped: number;
+  leftDead: LeftDead[];
 }
 
 export interface GetKeyResponse {
@@ -946,6 +970,7 @@ export interface RetryItemsResponse {
   retried: number;
   sequence: bigint;
   skipped: number;
+  leftDead: LeftDead[];
 }
 
 export interface MoveItemsResponse {
@@ -954,12 +979,14 @@ export interface MoveItemsResponse {
   stayed: number;
   nextPageToken: string;
   skipped: number;
+  leftDead: LeftDead[];
 }
 
 export interface MoveItemsByIdResponse {
   moved: number;
   sequence: bigint;
   skipped: number;
+  leftDead: LeftDead[];
 }
 
 export interface SetScheduleResponse {
@@ -992,6 +1019,9 @@ export interface NewItem {
   replace: boolean;
   keyScope: string;
   maxAge?: number;
+  keepKey?: number;
+  keyWindow?: number;
+  onFailure: boolean;
 }
 
 export interface DeleteScheduleResponse {

@@ -16,6 +16,9 @@ interface Jobs {
   keys?: string[];
   key_scope?: string;
   groups?: string[];
+  keep_key?: number;
+  key_window?: number;
+  on_failure?: boolean;
 }
 
 /** The parts are of one task, and differ only in body, key, group and the notes of their types. */
@@ -31,7 +34,9 @@ export function asBatch(last: Outgoing, parts: Outgoing[], allowFailures: boolea
     const column = (name: "key" | "group") =>
       run.some(({ item }) => item[name]) ? run.map(({ item }) => item[name] ?? "") : undefined;
     if (item.dueTime || item.replace) throw new TypeError("the jobs of a batch cannot have dueTime or replace");
-    const [delay, ttl] = [item.delay, item.ttl].map((time) => time && millis(time) / 1000);
+    const keyed = run.find(({ item }) => item.key)?.item;
+    const times = [item.delay, item.ttl, keyed?.keepKey, keyed?.keyWindow];
+    const [delay, ttl, keep_key, key_window] = times.map((time) => time && millis(time) / 1000);
     const bodies = run.map((part) => read(part.item.body));
     return {
       queue,
@@ -42,8 +47,11 @@ export function asBatch(last: Outgoing, parts: Outgoing[], allowFailures: boolea
       ttl,
       keys: column("key"),
       // The cluster itself gives a job its task as the scope.
-      key_scope: run.find(({ item }) => item.keyScope && item.keyScope !== shortened(`${item.headers.task}`))?.item.keyScope,
+      key_scope: keyed?.keyScope === shortened(`${item.headers.task}`) ? undefined : keyed?.keyScope,
       groups: column("group"),
+      keep_key,
+      key_window,
+      on_failure: item.onFailure,
     };
   });
   const body = write({ arguments: { ...readObject(last.item.body), results: undefined }, allow_failures: allowFailures, jobs });
@@ -64,11 +72,20 @@ export function partsOf(body: Uint8Array, allows: (queue?: string, task?: string
   }
   // The children can be of a language in which 1.0 is not 1.
   const verbatim = readVerbatim(body) as { jobs: Jobs[] };
-  const inputs = jobs.flatMap(({ queue, headers, priority, keys, key_scope, groups, ...times }, at) => {
-    const [delay, ttl] = [times.delay, times.ttl].map((seconds) => (seconds ? seconds * 1000 : undefined));
+  const inputs = jobs.flatMap(({ queue, headers, priority, keys, key_scope, groups, on_failure, ...given }, at) => {
+    const times = [given.delay, given.ttl, given.keep_key, given.key_window];
+    const [delay, ttl, keepKey, keyWindow] = times.map((seconds) => (seconds ? seconds * 1000 : undefined));
     return (verbatim.jobs[at]?.bodies ?? []).map((args, index) => () => {
       const [key, group] = [keys?.[index], groups?.[index]];
-      const options = { priority, delay, ttl, key, keyScope: key ? key_scope : undefined, group };
+      const options = {
+        priority,
+        delay,
+        ttl,
+        key,
+        group,
+        onFailure: on_failure,
+        ...(key && { keyScope: key_scope, keepKey, keyWindow }),
+      };
       return { queue, item: { body: bytes(JSON.stringify(args)), headers: { ...headers }, ...options } };
     });
   });

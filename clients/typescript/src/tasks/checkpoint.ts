@@ -25,7 +25,7 @@ export interface Entry {
   skipped?: number;
   /** How many gaps the results have, also for skipped children. Any further gap is a lost result. */
   failed?: number;
-  /** How many of `failed` are no failure: the skipped ones. An entry without it has counted them as failed. */
+  /** How many of `failed` are no failure: those that were skipped or acked plainly. An entry without it has counted them as failed. */
   excused?: number;
   /** Whether `revive` applies to the results. Each run must see the values that the first one saw. */
   revived?: true;
@@ -82,6 +82,13 @@ export function keep(entry: Entry, value: unknown): void {
 /** A copy, because the function can go on to change it. */
 export function kept({ value, typed }: Entry): unknown {
   return unwrap(read(write({ value, typed })) as Entry);
+}
+
+/** The values of the finished steps, by name. There are none if the checkpoint has another format. */
+export function savedSteps(data: Uint8Array): Map<string, unknown> {
+  const { flow, log, spare } = readObject(data) ?? {};
+  const entries = flow === 1 ? [log, spare].filter(isLog).flat() : [];
+  return new Map(entries.filter(({ call }) => call === "step").map((entry) => [entry.name, kept(entry)]));
 }
 
 /** How many children were skipped up to this join, if `skipped` are by now. A stored entry can lack that count. */

@@ -1,6 +1,7 @@
 // Spawns, joins and folds, by docs/reference/task-convention.md.
 
 import type { ChildResult, Failure, SaveRequest } from "../generated/api.js";
+import { clamp } from "../time.js";
 import { type Entry, keep, kept, skippedAt, title } from "./checkpoint.js";
 import { Reject, storable, Wait } from "./endings.js";
 import { differingField, InputCheck, numbered } from "./inputs.js";
@@ -13,7 +14,8 @@ import { type Revive, revived, unwrap } from "./values.js";
 
 // In bytes. With the counts before it, it fits into a job's last error.
 const ROOM_FOR_CHILD = 480;
-const NO_RESULT = "a child that is skipped for its key has no result: use allowFailures, or spawn with results: false";
+const NO_RESULT =
+  "a child that is acked plainly or skipped for its key has no result: use allowFailures, or spawn with results: false";
 
 export type Inputs<A> = Iterable<A> | AsyncIterable<A>;
 
@@ -31,7 +33,7 @@ export interface JoinOptions {
   allowFailures?: boolean;
 }
 
-/** Results in order. Each `null` is a child that has failed, or was skipped for its key. */
+/** Results in order. Each `null` is a child that has failed, was acked plainly, or was skipped for its key. */
 export type Joined<R> = (R | null)[] & { readonly failed: number; readonly skipped: number };
 
 export interface Source<A> extends Pick<SpawnOptions<A>, "window" | "results" | "siblings"> {
@@ -102,7 +104,7 @@ export class Children {
       const { failed = 0, excused = 0 } = entry;
       const skipped = this.#newlySkipped(entry.skipped);
       if (missing > failed) log.mistake("results that an earlier run has joined are lost: see `ftqueue check-bodies`");
-      // Types are gone at run time. Only a read shows that the function relies on a skipped child's result.
+      // Types are gone at run time. Only a read shows that the function relies on a result that is missing.
       for (const index of values.keys()) {
         if (index in values) continue;
         const get = () => log.mistake(`result ${index} of its children was read, but ${NO_RESULT}`);
@@ -244,24 +246,27 @@ export class Children {
 
   async #judge(entry: Entry, missing: number, allowFailures: boolean, needsAll = false): Promise<void> {
     const { listed, firstFailure } = this.log.saver;
-    const { live, dead, removed, skipped } = listed;
+    const { live, done, dead, removed, skipped } = listed;
     if (live) throw new Wait({ wait: 0 });
     const bad = dead + removed + skipped;
     const newlyBad = Math.max(bad - this.#joined.bad, 0);
     const failed = Math.max(missing, newlyBad);
     const newlySkipped = Math.min(this.#newlySkipped(skipped), failed);
-    const excused = allowFailures || !needsAll ? newlySkipped : 0;
+    // Results are numbered from 1. So a gap is a plain ack only if more children are done than have returned one.
+    const ackedPlainly = clamp(done - (entry.through ?? 0), 0, failed - newlyBad);
+    const harmless = newlySkipped + ackedPlainly;
+    const excused = allowFailures || !needsAll ? harmless : 0;
     if (failed > excused && !allowFailures) {
       const counts = `${dead} dead, ${removed} removed, ${skipped} skipped, ${Math.max(missing - newlyBad, 0)} without a result`;
-      const ofSkips = newlySkipped > excused ? `; ${NO_RESULT}` : "";
-      const cure = removed ? "; after a removal, retry from the start" : ofSkips;
+      const ofGaps = harmless > excused ? `; ${NO_RESULT}` : "";
+      const cure = removed ? "; after a removal, retry from the start" : ofGaps;
       const first = firstFailure ? `; first: ${tell(firstFailure)}` : "";
       throw new Reject(`${failed - excused} of its children failed: ${counts}${cure}${first}`);
     }
     await this.log.save(Object.assign(entry, { bad, skipped, failed, excused: excused || undefined }));
-    if (!excused) return;
+    if (!newlySkipped) return;
     const why = "which were skipped for their deduplication keys: the jobs that hold those keys may not have ended";
-    this.log.host.warn(`goes on without ${excused} of its children, ${why}`);
+    this.log.host.warn(`goes on without ${newlySkipped} of its children, ${why}`);
   }
 
   #newlySkipped(skipped = 0): number {

@@ -51,5 +51,6 @@ function taskOf({ name, queue, options, handler, failureTask }: AnyTask): Declar
     maxAttempts: clamp(Math.ceil(options.maxAttempts || 0), 0, MAX_UINT32),
     handlesEvents: Boolean(options.topics?.length),
     onlySent: !handler,
+    undoes: options.undoes,
   };
 }

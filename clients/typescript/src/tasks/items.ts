@@ -100,11 +100,6 @@ export function newEvent<A>(topic: string, args: A, options: JobOptions<A>): Out
   return { topic, item, mistake: templateIn(options, args) };
 }
 
-/** Whether two jobs with these scopes share a key. */
-export function sharesKey(one?: string, other?: string): boolean {
-  return !one || !other || one === other;
-}
-
 /** The first bytes of a text, without half a character. */
 export function cut(text: string, most: number): string {
   return text.slice(0, new TextEncoder().encodeInto(text, new Uint8Array(most)).read).toWellFormed();

@@ -3,8 +3,7 @@
 
 import type { Caller } from "../client/client.js";
 import { ignore, is } from "../client/errors.js";
-import type { Item } from "../generated/api.js";
-import { sharesKey } from "./items.js";
+import type { Item, ItemFilterInput } from "../generated/api.js";
 import { pages } from "./pages.js";
 
 export function matches(pattern: string, topic: string): boolean {
@@ -33,21 +32,21 @@ export class Subscriber {
     return found ? [found.item?.keyScope || this.own] : this.#withoutReading();
   }
 
-  /** The scopes of its jobs with this key. With `oneJob`, only that of the job that is not dead. */
-  async toChange(key: string, oneJob = false): Promise<(string | undefined)[]> {
-    const jobs = (await this.#all(key).catch(ignore("PERMISSION_DENIED")))?.filter((it) => this.sees(it));
-    if (!jobs) return this.#withoutReading();
-    const live = oneJob ? jobs.filter((it) => it.state !== "STATE_DEAD") : [];
-    // The cluster then refuses the call as ambiguous.
-    if (live.length > 1) return [undefined];
-    return jobs.length ? [...new Set((live.length ? live : jobs).map((it) => it.keyScope || this.own))] : [this.own];
+  /** The scopes of its jobs with this key, in the order in which a signal prefers them. */
+  async toChange(key: string): Promise<(string | undefined)[]> {
+    const jobs = await this.#all(key);
+    return jobs ? this.#scopesOf(jobs) : this.#withoutReading();
   }
 
-  /** An idempotency key counts only within a scope. So such a signal names none, unless it could only go astray. */
+  /** An idempotency key counts only within a scope. So such a signal names none, unless it could then go astray. */
   async toRepeat(key: string): Promise<(string | undefined)[]> {
-    const jobs = await this.#all(key).catch(ignore("PERMISSION_DENIED"));
-    const live = jobs?.filter((it) => it.state !== "STATE_DEAD") ?? [];
-    return [live.length && !live.some((it) => this.sees(it)) ? this.own : undefined];
+    const jobs = (await this.#all(key)) ?? [];
+    const reachable = jobs.some(isLive) ? jobs.slice(0, 1) : jobs;
+    return reachable.every((it) => this.#sees(it)) ? [undefined] : this.#scopesOf(jobs);
+  }
+
+  #scopesOf(jobs: Item[]): string[] {
+    return [...new Set([...jobs.flatMap((it) => (this.#sees(it) ? it.keyScope || this.own : [])), this.own])];
   }
 
   /** A change needs no permission `read`. But only the jobs can tell which topics a pattern has matched. */
@@ -55,19 +54,37 @@ export class Subscriber {
     return this.patterns.some((it) => it.endsWith("*")) ? [undefined] : this.#known;
   }
 
-  sees({ keyScope, topic }: Item): boolean {
-    return sharesKey(this.own, keyScope) || Boolean(topic && this.patterns.some((it) => matches(it, topic)));
+  #sees({ keyScope, topic }: Item): boolean {
+    return !keyScope || keyScope === this.own || Boolean(topic && this.patterns.some((it) => matches(it, topic)));
   }
 
-  /** The newest is first. */
-  async #all(key: string): Promise<Item[]> {
-    const { queue } = this;
+  /** All tasks' jobs and dead letters with this key: the live ones from the oldest, then the others from the newest. None without `read`. */
+  async #all(key: string): Promise<Item[] | undefined> {
+    const { client, queue, signal } = this;
+    const jobs = await this.#find(queue, { key });
+    if (!jobs) return undefined;
+    const found = await client.call("GetQueue", { queue }, { signal }).catch(ignore("NOT_FOUND", "PERMISSION_DENIED"));
+    const deadQueue = found?.queue.policy?.deadQueue;
+    const letters = (deadQueue && (await this.#find(deadQueue, { key, sourceQueue: queue }))) || [];
+    const ended = [...letters.map((it): Item => ({ ...it, state: "STATE_DEAD" })), ...jobs.filter((it) => !isLive(it))];
+    return [...jobs.filter(isLive), ...ended.reverse()];
+  }
+
+  async #find(queue: string, filter: ItemFilterInput): Promise<Item[] | undefined> {
     const items: Item[] = [];
     const find = (pageToken: string) =>
-      this.client.call("FindItems", { queue, filter: { key }, pageToken }, { signal: this.signal }).catch(ignore("NOT_FOUND"));
-    for await (const page of pages(find)) items.push(...page.items);
-    return items.reverse();
+      this.client.call("FindItems", { queue, filter, pageToken }, { signal: this.signal }).catch(ignore("NOT_FOUND"));
+    try {
+      for await (const page of pages(find)) items.push(...page.items);
+    } catch (error) {
+      return ignore("PERMISSION_DENIED")(error);
+    }
+    return items;
   }
+}
+
+function isLive({ state }: Item): boolean {
+  return state !== "STATE_DEAD";
 }
 
 /** Makes the call for each target that has a job for it, or only for the first. It throws if none has. */

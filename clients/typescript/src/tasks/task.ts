@@ -2,13 +2,13 @@
 
 import { randomUUID } from "node:crypto";
 import type { CallOptions } from "../client/client.js";
-import { CallError, is } from "../client/errors.js";
+import { CallError } from "../client/errors.js";
 import { chosenName, sha256 } from "../client/names.js";
 import { checkOptions } from "../client/settings.js";
-import type { GetJobRequest, Item, ScheduleInput } from "../generated/api.js";
-import { type Duration, millis, millisLeft } from "../time.js";
+import type { GetJobRequest, Item, NewItemInput, ScheduleInput } from "../generated/api.js";
+import { type Duration, LONGEST_DELAY, millis, millisLeft } from "../time.js";
 import { asBatch } from "./batch.js";
-import { cancelLetters, cancelOnly, changeFlow, retry } from "./change.js";
+import { changeFlow } from "./change.js";
 import type { Inputs, Joined, JoinOptions, Source, SpawnOptions } from "./children.js";
 import { Reject } from "./endings.js";
 import { type Failure, ON_FAILURE, readFailure } from "./failure.js";
@@ -51,6 +51,10 @@ export interface TaskOptions<A> extends JobOptions<A> {
   maxAttempts?: number;
   /** Tasks of one queue with the same scope share their deduplication keys. It cannot be empty. Default: the task's name. */
   keyScope?: string;
+  /** Its keys also skip sends while their jobs run, and for this long after a success: up to 366 days. A queue's `keepKeys` or `keyWindow` wins. */
+  keepKeys?: Duration;
+  /** Its keys skip sends for this long after their own send, whatever becomes of the job. It wins over `keepKeys`. */
+  keyWindow?: Duration;
   /** After this time, `job.signal` aborts and the attempt has failed. Default: none. */
   timeLimit?: Duration;
   /** Keeps the return value for `result`: up to 366 days. */
@@ -69,11 +73,18 @@ export interface TaskOptions<A> extends JobOptions<A> {
   revive?: Revive;
   /** Runs once for each job of this task that dies, also by a crash, a cancel or an expiry. The task's name can then have 89 bytes. */
   onFailure?: FailureHandler<NoInfer<A>>;
+  /**
+   * Whether `onFailure` undoes the job's steps and children. Once it has begun, a retry starts the job again if this is true,
+   * and resumes it if this is false. Without it, a job with saved work then stays dead, unless the retry chooses.
+   */
+  undoes?: boolean;
 }
 
 const TASK_OPTIONS = [
   "maxAttempts",
   "keyScope",
+  "keepKeys",
+  "keyWindow",
   "timeLimit",
   "keepResult",
   "topics",
@@ -83,6 +94,7 @@ const TASK_OPTIONS = [
   "parse",
   "revive",
   "onFailure",
+  "undoes",
 ];
 
 /** What a task needs of its `App`. */
@@ -121,6 +133,13 @@ export class Task<A extends object, R = void> {
       throw new TypeError('revive takes "bigint" or "date" for each name');
     }
     for (const name of ["timeLimit", "keepResult"] as const) millis(options[name] ?? 0, name);
+    for (const name of ["keepKeys", "keyWindow"] as const) {
+      const time = millis(options[name] ?? 0, name);
+      if (time > LONGEST_DELAY) throw new RangeError(`${name} can be up to 366 days`);
+      if (time && options.topics?.length)
+        throw new TypeError(`the ${name} of the task '${this.name}' would not hold for its events: give it to app.queue`);
+    }
+    if (typeof (options.undoes ?? false) !== "boolean") throw new TypeError("undoes must be true or false");
     if (options.keyScope === "") throw new TypeError("keyScope cannot be empty: name one scope on the tasks that share keys");
     const ofJobs = options.topics?.length && (["key", "group", "replace"] as const).find((it) => options[it]);
     if (ofJobs)
@@ -148,7 +167,7 @@ export class Task<A extends object, R = void> {
         timeLimit: this.options.timeLimit,
       });
       this.failureTask.isFailureTask = true;
-      this.failureTask.handle((_, job) => onFailure(...readFailure(job.item, this.options), job));
+      this.failureTask.handle(async (_, job) => onFailure(...(await readFailure(job.item, this.options)), job));
     }
     this.handler = handler;
     return this;
@@ -191,11 +210,12 @@ export class Task<A extends object, R = void> {
   ): void {
     const { name = this.name, timeZone, ...rest } = options;
     const { queue, item } = this.outgoing(args, rest);
+    const { delay, dueTime, keepKey, keyWindow, onFailure, ...firing } = item;
     this.#app.demandName(`the schedule '${name}'`);
     if (this.#app.schedules.some((other) => other.queue === queue && other.name === name)) {
       throw new TypeError(`the queue '${queue}' has a schedule '${name}' already: give this one another name`);
     }
-    this.#app.schedules.push({ queue, name, cron, timeZone, item: { ...item, delay: undefined, dueTime: undefined } });
+    this.#app.schedules.push({ queue, name, cron, timeZone, item: firing });
   }
 
   /** Waits for a job's kept result. Throws `JobFailed`, `NoResult`, `CallError`, or an error with the name `TimeoutError`. */
@@ -211,52 +231,47 @@ export class Task<A extends object, R = void> {
   }
 
   /**
-   * Cancels a job, or all with a key, and their live descendants unless `children` is false. Returns how many jobs those were.
-   * A dead job that has failed becomes cancelled too. So does a ready dead letter, if the caller may read and manage it.
-   * After a `CallError`, call it again.
+   * Cancels a job, or all with a key, and their live descendants. Returns how many jobs those were.
+   * A dead job or a dead letter that has failed becomes cancelled too. After a `CallError`, call it again.
    */
   async cancel(
     job: bigint | string | null | { key: string },
-    options: { queue?: string; children?: boolean } = {},
+    options: {
+      queue?: string;
+      /** @deprecated It has no effect: children end with their parent. */
+      children?: boolean;
+    } = {},
   ): Promise<number> {
     checkOptions(options, ["queue", "children"]);
-    const { queue = this.queue, children = true } = options;
-    const { client } = this.#app;
-    const targets = await this.#targets(queue, job, (subscriber, key) => subscriber.toChange(key));
-    const cancel = (target: Target) => (children ? changeFlow(client, target, "ACTION_CANCEL") : cancelOnly(client, target));
-    const target = targetOf(queue, job, this.#scope);
-    const subscriber = target.key ? this.#subscriber(queue) : undefined;
-    const inLetters = () => cancelLetters(client, target, subscriber?.sees.bind(subscriber));
-    let counts: number[];
-    try {
-      counts = await inScopes(targets, cancel, { all: true });
-    } catch (error) {
-      const letters = is(error, "NOT_FOUND") ? await inLetters() : undefined;
-      if (letters === undefined) throw error;
-      return letters;
-    }
-    return counts.reduce((sum, count) => sum + count, (target.key && (await inLetters())) || 0);
+    const targets = await this.#targets(options.queue ?? this.queue, job, (subscriber, key) => subscriber.toChange(key));
+    const counts = await inScopes(targets, (it) => changeFlow(this.#app.client, { ...it, action: "ACTION_CANCEL" }), {
+      all: true,
+    });
+    return counts.reduce((sum, count) => sum + count);
   }
 
   /**
-   * Retries a dead job and its dead descendants, and returns how many those were. Finished steps and children do not run again,
-   * unless `fromStart` removes them. With `keepKeys`, it throws a `CallError` if a job stays dead because its key was used since.
-   * Without `fromStart`, a dead letter moves back, and gets a new id.
+   * Retries a dead job with its flow, or the failed descendants of a live one, and returns how many jobs those were.
+   * It resumes after its saved steps, unless its `onFailure` has begun: then `undoes` decides. `resume` and `fromStart` choose instead.
+   * A dead letter moves back, and gets a new id.
+   * If a job stays dead, it throws a `CallError` with the reason `KEY_USED` or `LEFT_DEAD`, whose message names the cure.
    */
   async retry(
     job: bigint | string | null | { key: string },
-    options: { queue?: string; fromStart?: boolean } = {},
+    options: { queue?: string; resume?: boolean; fromStart?: boolean } = {},
   ): Promise<number> {
-    checkOptions(options, ["queue", "fromStart"]);
-    const { queue = this.queue, fromStart = false } = options;
-    const { client } = this.#app;
+    checkOptions(options, ["queue", "resume", "fromStart"]);
+    const { queue = this.queue, resume, fromStart } = options;
+    if (resume && fromStart) throw new TypeError("a retry takes either resume or fromStart");
+    const action = fromStart ? "ACTION_RESTART" : resume ? "ACTION_RESUME" : "ACTION_RETRY";
     const targets = await this.#targets(queue, job, (subscriber, key) => subscriber.toRetry(key));
-    return (await inScopes(targets, (it) => (fromStart ? changeFlow(client, it, "ACTION_RESTART") : retry(client, it))))[0];
+    return (await inScopes(targets, (it) => changeFlow(this.#app.client, { ...it, action })))[0];
   }
 
   /**
    * Sends a value of up to 16 KiB to a job's `waitFor`. Returns whether that has ended a wait; otherwise the job keeps it.
-   * Throws `CallError`, with reasons such as `ITEM_NOT_FOUND`, `KEY_AMBIGUOUS`, `JOB_DEAD` and `SIGNALS_FULL`.
+   * A key names its oldest live job, or else the failed one that a retry would take.
+   * Throws `CallError`, with reasons such as `ITEM_NOT_FOUND`, `JOB_DEAD` and `SIGNALS_FULL`.
    */
   async signal<T = unknown>(
     job: JobRef,
@@ -270,7 +285,7 @@ export class Task<A extends object, R = void> {
     const typed = asSignal(signal);
     const oneTimeName = Buffer.byteLength(idempotencyKey) > 64 ? sha256(idempotencyKey) : idempotencyKey;
     const fields = { name: typed.name, body: bodyOf(typed, value), oneTimeName };
-    const look = (it: Subscriber, key: string) => (options.idempotencyKey ? it.toRepeat(key) : it.toChange(key, true));
+    const look = (it: Subscriber, key: string) => (options.idempotencyKey ? it.toRepeat(key) : it.toChange(key));
     const targets = await this.#targets(queue, job, look, limits.signal);
     return (await inScopes(targets, (it) => this.#app.client.call("SendSignal", { ...it, ...fields }, limits)))[0].endedWait;
   }
@@ -284,8 +299,11 @@ export class Task<A extends object, R = void> {
     const all = { ...defaults, ...given, headers: { ...defaults.headers, ...options.headers } };
     const item = newItem(args, all, stored);
     item.headers.task = this.name;
-    if (item.key) item.keyScope = this.#scope;
-    return this.#app.checked({ queue: options.queue ?? this.queue, item, mistake: templateIn(all, args) }, { task: this, inJob });
+    const queue = options.queue ?? this.queue;
+    // A job carries these, so that they hold before any worker has declared them.
+    if (item.key) Object.assign(item, { keyScope: this.#scope }, this.#keeping(queue));
+    if (this.failureTask || this.options.onFailure) item.onFailure = true;
+    return this.#app.checked({ queue, item, mistake: templateIn(all, args) }, { task: this, inJob });
   }
 
   /** @internal */
@@ -298,22 +316,25 @@ export class Task<A extends object, R = void> {
     return (other.options.topics ?? []).some((pattern) => this.handles(pattern.replace(/\*$/, "")));
   }
 
-  /** There is none if one scope covers all its jobs. */
-  #subscriber(queue: string, signal?: AbortSignal): Subscriber | undefined {
-    const { topics } = this.options;
-    return topics?.length ? new Subscriber(this.#app.client, queue, this.name, this.#scope, topics, signal) : undefined;
+  /** How long the keys of its jobs in this queue are kept: by its own options, or else by what the app declares there. */
+  #keeping(queue: string): Pick<NewItemInput, "keepKey" | "keyWindow"> {
+    const hasOwn = (this.options.keepKeys ?? this.options.keyWindow) !== undefined;
+    const { keepKeys, keyWindow } = hasOwn ? this.options : (this.#app.settings.get(queue) ?? {});
+    return { keepKey: millis(keepKeys ?? 0) || undefined, keyWindow: millis(keyWindow ?? 0) || undefined };
   }
 
+  /** One for each scope in which the job can be. */
   async #targets(
     queue: string,
     job: JobRef,
     look: (subscriber: Subscriber, key: string) => Promise<(string | undefined)[]>,
     signal?: AbortSignal,
-  ): Promise<Target[]> {
-    const [target, subscriber] = [targetOf(queue, job, this.#scope), this.#subscriber(queue, signal)];
-    return subscriber && target.key
-      ? (await look(subscriber, target.key)).map((keyScope) => ({ ...target, keyScope }))
-      : [target];
+  ): Promise<(Target & { task?: string })[]> {
+    const [target, { topics }] = [targetOf(queue, job, this.#scope), this.options];
+    if (!target.key) return [{ ...target, task: this.name }];
+    if (!topics?.length) return [target];
+    const scopes = await look(new Subscriber(this.#app.client, queue, this.name, this.#scope, topics, signal), target.key);
+    return scopes.map((keyScope) => ({ ...target, keyScope }));
   }
 
   #wanted(queue: string, job: JobRef): GetJobRequest {
@@ -446,8 +467,8 @@ export class Job {
 
   /**
    * The results of the children since the last join, in order. To wait, it ends the function, which later runs again.
-   * Their task gives the type, and its `revive` applies. With `allowFailures`, a child that has failed or was skipped for its key leaves `null`.
-   * Without it, the job is dead if it reads the result of a skipped child.
+   * Their task gives the type, and its `revive` applies. With `allowFailures`, a child that has no result leaves `null`.
+   * Without it, the job is dead if it reads the result of a child that was acked plainly or skipped for its key.
    */
   join<A extends object, R>(task: Task<A, R>): Promise<R[]>;
   join<A extends object, R>(task: Task<A, R>, options: JoinOptions): Promise<Joined<R>>;
