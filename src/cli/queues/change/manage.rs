@@ -8,12 +8,13 @@ use serde_json::json;
 use crate::cli::exit::Exit;
 use crate::cli::queues::common::caller::interruptible;
 use crate::cli::queues::common::consent::refused;
-use crate::cli::queues::common::output::{jobs, named};
+use crate::cli::queues::common::output::{jobs, named, tell};
 use crate::cli::queues::flags::filter::{FILTER, FilterArguments, Simple};
 use crate::cli::queues::flags::queue::QueueArguments;
 use crate::cli::queues::lookup::subscriptions::{self, hint_at_events};
 use crate::cli::queues::lookup::{names, schedules};
-use crate::cli::queues::select::bulk::{Bulk, ConsentArguments, jobs_in};
+use crate::cli::queues::select::bulk::{Bulk, ConsentArguments, Question, jobs_in};
+use crate::cli::queues::select::flows::{self, counted};
 use crate::cli::queues::select::letters::{Letters, Places};
 use crate::cli::queues::select::prefix::{self, Target, TargetArguments};
 use crate::client::{CallError, Change, ItemState, QueueInfo, QueueUpdate};
@@ -29,6 +30,10 @@ Removes jobs permanently, including those that workers hold now. The queue, its 
 asks first, unless --id or --key names the jobs; a script must pass --yes. If --key finds jobs of several tasks, it asks too, unless \
 you add --task. A filter also removes the dead letters that `ftqueue peek` finds by it. Without a filter, it also frees the keys of \
 the queue's --key-window, so that the same jobs can be sent again. To save jobs before they are removed, use `ftqueue export --remove`.
+
+A job takes its descendants along, in all queues. If others wait for it, it stays visible as dead until its worker has stopped, and \
+its children and its failure handler have ended. It then leaves by itself. A job that was not dead gets no handler. Handlers \
+are jobs too: to let them run, cancel the jobs, and purge only with --state dead.
 
 Examples:
   ftqueue purge mail
@@ -51,20 +56,55 @@ pub(crate) struct PurgeArguments {
 
 /// Runs `purge`.
 pub(crate) async fn purge(arguments: PurgeArguments) -> io::Result<Exit> {
+    if let Some(why) = arguments.filter.contradiction() {
+        tell(why);
+        return Ok(Exit::Usage);
+    }
     let mut bulk = Bulk::new(&arguments.queue, Change::Remove);
     hint_at_events(&bulk.caller, bulk.queue, &arguments.filter).await;
     // This changes nothing, so a signal may end the process.
     bulk.letters = match letters_of(&bulk, &arguments.filter).await {
         Ok(letters) => letters,
-        Err(error) => return bulk.failed(0, &error).await,
+        Err(error) => return bulk.failed(&error).await,
     };
-    purge_jobs(&bulk, &arguments).await
+    let takes_dead = arguments.filter.state().is_none_or(|it| it == ItemState::Dead);
+    let others = if takes_dead { 0 } else { count_dead(&bulk, &arguments).await };
+    let exit = purge_jobs(&mut bulk, &arguments).await?;
+    if exit == Exit::Ok
+        && !arguments.consent.dry_run
+        && let count @ 1.. = count_dead(&bulk, &arguments).await.saturating_sub(others)
+    {
+        tell(&format!(
+            "{} visible as dead: such a job leaves once its worker has stopped, and its children and its failure handler have ended",
+            counted(count, "removed job is still", "removed jobs are still")
+        ));
+    }
+    Ok(exit)
+}
+
+/// How many dead jobs the arguments name, whatever state they give. It serves a hint, so it is 0 if that cannot be known.
+async fn count_dead(Bulk { caller, queue, .. }: &Bulk<'_>, arguments: &PurgeArguments) -> u64 {
+    let (client, filter) = (&caller.client, &arguments.filter);
+    match (arguments.item_id, filter.simple()) {
+        _ if caller.json => 0,
+        (None, Some(Simple::All | Simple::State(_))) => {
+            client.describe_queue(queue).await.ok().flatten().map_or(0, |it| it.dead)
+        }
+        _ if !flows::may_read(caller, queue).await => 0,
+        (Some(id), _) => client.get_job(queue, id).await.is_ok().into(),
+        (None, _) => {
+            let mut dead = filter.for_items(&[]);
+            dead.0.states.clear();
+            let found = client.select_jobs(queue, &dead.state(ItemState::Dead)).await;
+            found.map_or(0, |it| it.ids().len() as u64)
+        }
+    }
 }
 
 /// The dead letters that `peek` shows for this filter.
 async fn letters_of(bulk: &Bulk<'_>, filter: &FilterArguments) -> Result<Letters, CallError> {
     let mut letters = Letters::new();
-    if filter.includes_letters() && filter.contradiction().is_none() {
+    if filter.includes_letters() {
         let places = Places::beyond(&bulk.caller, bulk.queue, filter.state().is_some()).await?;
         for (place, wanted) in places.searches(&filter.for_items(&[])) {
             let found = bulk.caller.client.select_jobs(&place.queue, &wanted).await?;
@@ -74,9 +114,9 @@ async fn letters_of(bulk: &Bulk<'_>, filter: &FilterArguments) -> Result<Letters
     Ok(letters)
 }
 
-async fn purge_jobs(bulk: &Bulk<'_>, arguments: &PurgeArguments) -> io::Result<Exit> {
+async fn purge_jobs(bulk: &mut Bulk<'_>, arguments: &PurgeArguments) -> io::Result<Exit> {
     let PurgeArguments { ref queue, item_id, consent, ref filter, .. } = *arguments;
-    let question: fn(&str) -> String = |items| format!("Remove {items} for good?");
+    let question: Question = |items| format!("Remove {items} for good?");
     let is_named = filter.naming_key().is_some();
     if is_named && let Some(exit) = bulk.refused_for_key((filter, &[]), consent).await? {
         return Ok(exit);
@@ -134,7 +174,7 @@ enum Chosen<'a> {
 
 /// Removes about so many jobs. That works without the permission `read`.
 async fn remove(
-    bulk: &Bulk<'_>,
+    bulk: &mut Bulk<'_>,
     expected: u64,
     chosen: impl IntoIterator<Item = Chosen<'_>>,
     frees_keys: bool,
@@ -149,6 +189,7 @@ async fn remove(
                 Chosen::Key(key) => key.clone_into(&mut request.key),
                 Chosen::State(state) => request.set_state(state.into()),
             }
+            // A job that stays visible counts only once, so this ends.
             let mut more = MOST;
             while more == MOST {
                 more = client.read(request.clone()).await?.removed;
@@ -166,7 +207,10 @@ async fn remove(
                 format!("removed {} of {}, and freed {freed} {keys}", jobs(removed), named(name));
             bulk.caller.done(&text, &json!({ "removed": removed, "freed_keys": freed }))
         }
-        result => bulk.end(removed, result.err()).await,
+        result => {
+            bulk.counts.jobs = removed;
+            bulk.end(result.map(drop)).await
+        }
     }
 }
 

@@ -5,6 +5,4 @@ pub(super) mod leases;
 pub(super) mod manage;
 pub(super) mod moves;
 pub(super) mod retry;
-mod retry_failed;
-mod retry_flows;
 pub(super) mod signal;

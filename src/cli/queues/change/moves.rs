@@ -5,7 +5,6 @@ use std::io;
 use clap::{ArgGroup, Args};
 use serde_json::json;
 
-use super::retry::tell_of_skipped;
 use crate::cli::exit::Exit;
 use crate::cli::output::progress::Progress;
 use crate::cli::queues::common::caller::Caller;
@@ -15,7 +14,7 @@ use crate::cli::queues::flags::queue::{QueueArguments, queue_name};
 use crate::cli::queues::lookup::names;
 use crate::cli::queues::lookup::subscriptions::hint_at_events;
 use crate::cli::queues::select::bulk::jobs_in;
-use crate::cli::queues::select::{flows, owners};
+use crate::cli::queues::select::{flows, left_dead, owners};
 use crate::client::ItemState::{Dead, Delayed, Leased, Ready};
 use crate::client::{CallError, Moved, Selection};
 
@@ -26,7 +25,7 @@ use crate::client::{CallError, Moved, Selection};
     after_help = "\
 Ready and delayed jobs move. They get new ids and all attempts of their new queue, and keep their delays. Jobs \
 that are leased or dead stay, and so do the parents and children of flows, and jobs that wait for a signal or sleep. So does a group while one of its jobs is leased, because it must keep its order. With --back, each job \
-returns to the queue in which it died: see `ftqueue set --dead-queue`. If that has --keep-keys, a job stays if another one has used its key since. The command takes no more jobs than waited when it began, so \
+returns to the queue in which it died: see `ftqueue set --dead-queue`. That is a retry: if the server leaves a job dead, the command says why and exits with 1. The command takes no more jobs than waited when it began, so \
 it ends even if they die again.
 
 It needs the permissions `manage` and `work` on NAME, and `push` on each target. A filter also needs `read`. If --key finds jobs of several tasks, it needs --task. Without `work` on the queue of --to, a job \
@@ -101,13 +100,12 @@ pub(crate) async fn run(
     };
     let whither = to.map_or_else(|| "back".to_owned(), |to| format!("to {}", named(to)));
     let text = format!("moved {} of {} {whither}", jobs(moved), named(name));
-    let exit = caller.done(&text, &json!({ "moved": moved, "stayed": stayed }))?;
-    tell_of_skipped(&caller.client);
+    let exit = left_dead::report(&caller, &text, json!({ "moved": moved, "stayed": stayed }))?;
     let stayed = stayed.saturating_sub(caller.client.skipped_retries());
     if stayed > 0 && !caller.json {
         let why = match back {
             true => {
-                "a job stays if it did not die in another queue, or if that queue is gone; --to moves it\nan outdated failure handler stays too, because its job was retried: purge it"
+                "a job stays if it did not die in another queue, or if that queue is gone; --to moves it"
             }
             false => {
                 "a job stays if a worker has just got it, if it waits for its failure handler, or if it is an integer"

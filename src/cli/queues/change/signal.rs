@@ -38,7 +38,7 @@ pub(crate) struct SignalArguments {
     #[arg(value_name = "ID SIGNAL VALUE", required = true, allow_negative_numbers = true)]
     words: Vec<String>,
 
-    /// Send it to the one job with this deduplication key that is not dead
+    /// Send it to the oldest live job with this deduplication key, or else to the failed one, which keeps it for its retry
     #[arg(long, value_name = "KEY", value_parser = short_text)]
     key: Option<String>,
 

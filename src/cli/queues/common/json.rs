@@ -11,8 +11,8 @@ use serde_json::{Map, Value, json};
 
 use crate::cli::output::record::FailureRecord;
 use crate::client::{
-    Cause, Children, Failure, Job, JobFailure, JobSource, Overrides, QueueInfo, Saved, Schedule,
-    Signal, SignalWait, WaitState,
+    Cause, Children, Failure, HandlerState, Job, JobFailure, JobSource, Overrides, QueueInfo,
+    Saved, Schedule, Signal, SignalWait, WaitState,
 };
 use crate::net::proto::{self, SetQueueRequest};
 use crate::server::queue_settings::{self, SETTINGS};
@@ -23,6 +23,14 @@ pub(crate) const CAUSES: [(&str, Cause); 3] =
 /// The word of `--cause`.
 pub(crate) fn cause_name(cause: Cause) -> &'static str {
     CAUSES.into_iter().find(|(_, it)| *it == cause).map_or("failed", |(name, _)| name)
+}
+
+pub(crate) fn handler_name(state: HandlerState) -> &'static str {
+    match state {
+        HandlerState::Pending => "pending",
+        HandlerState::Succeeded => "succeeded",
+        HandlerState::Failed => "failed",
+    }
 }
 
 /// A time in milliseconds since 1970.
@@ -55,6 +63,10 @@ pub(crate) struct ItemRecord<'a> {
     worker: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     waits_for: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    handler: Option<&'static str>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    outdated: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     task: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -97,6 +109,8 @@ impl<'a> From<&'a Job> for ItemRecord<'a> {
             remove_time_ms: job.remove_time().map(since_1970),
             worker: job.worker(),
             waits_for: job.waits_for(),
+            handler: job.handler().map(handler_name),
+            outdated: job.is_outdated(),
             task: job.task(),
             topic: job.topic(),
             first_time_ms: job.first_time().map(since_1970),
@@ -318,6 +332,8 @@ pub(crate) struct QueueRecord<'a> {
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     on_failure: &'a [String],
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    undoes: &'a BTreeMap<String, bool>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     annotations: &'a BTreeMap<String, String>,
 }
 
@@ -337,6 +353,7 @@ impl<'a> From<&'a QueueInfo> for QueueRecord<'a> {
             overrides: queue.overrides().map(OverridesRecord::from),
             task_attempts: queue.task_attempts(),
             on_failure: queue.on_failure(),
+            undoes: queue.undoes(),
             bytes: queue.bytes(),
             annotations: queue.annotations(),
         }

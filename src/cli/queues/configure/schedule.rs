@@ -100,7 +100,7 @@ struct NamedSchedule {
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Creates the queue if needed. With the same CRON and time zone as before, the next time stays, so every deployment can run this \
-again. Use --key so that jobs do not pile up while no worker runs, and --group so that they do not overlap.
+again. Use --key so that jobs do not pile up and do not overlap: a firing is then skipped while the one before has not begun.
 
 If neither day field begins with *, a day must match one of them. Otherwise it must match both, as in crontab. L is the last day \
 of a month, MON#1 its first Monday, and FRI#L its last Friday.

@@ -36,6 +36,7 @@ Examples:
   ftqueue set mail --max-leased 2
   ftqueue set mail --clear-override max-leased
   ftqueue set mail --dead-queue failed --annotation owner=billing
+  ftqueue set orders --undoes order=true
   ftqueue set new-queue --create --max-attempts 0")]
 pub(crate) struct SetArguments {
     #[command(flatten)]
@@ -63,6 +64,10 @@ pub(crate) struct SetArguments {
     #[arg(long, value_name = "TASK", value_parser = short_text)]
     no_on_failure: Vec<String>,
 
+    /// Whether this task's failure handler undoes the saved steps and children of its job: true, false or unset. After that handler, a retry starts the job again if true, and resumes it if false; can be repeated
+    #[arg(long, value_name = "TASK=VALUE", value_parser = undoes_of_task)]
+    undoes: Vec<(String, Option<bool>)>,
+
     /// Add or replace a text for people and programs, such as owner=billing; can be repeated
     #[arg(long = "annotation", value_name = "KEY=VALUE", value_parser = header)]
     annotations: Vec<(String, String)>,
@@ -82,6 +87,16 @@ fn attempts_of_task(text: &str) -> Result<(String, u32), String> {
     Ok((short_text(task)?, most))
 }
 
+fn undoes_of_task(text: &str) -> Result<(String, Option<bool>), String> {
+    let (task, undoes) = match text.rsplit_once('=') {
+        Some((task, "true")) => (task, Some(true)),
+        Some((task, "false")) => (task, Some(false)),
+        Some((task, "unset")) => (task, None),
+        _ => return Err("expected a task and true, false or unset, such as order=true".to_owned()),
+    };
+    Ok((short_text(task)?, undoes))
+}
+
 /// Runs `set`.
 pub(crate) async fn set(arguments: SetArguments) -> io::Result<Exit> {
     let SetArguments {
@@ -92,6 +107,7 @@ pub(crate) async fn set(arguments: SetArguments) -> io::Result<Exit> {
         overrides,
         on_failure,
         no_on_failure,
+        undoes,
         annotations,
         remove_annotations,
         create,
@@ -117,6 +133,7 @@ pub(crate) async fn set(arguments: SetArguments) -> io::Result<Exit> {
     let update = remove_annotations.into_iter().fold(update, QueueUpdate::remove_annotation);
     let update = on_failure.into_iter().fold(update, |it, task| it.on_failure(task, true));
     let update = no_on_failure.into_iter().fold(update, |it, task| it.on_failure(task, false));
+    let update = undoes.into_iter().fold(update, |it, (task, undoes)| it.undoes(task, undoes));
     let update =
         task_attempts.iter().fold(update, |it, (task, most)| it.task_attempts(task, *most));
     let update = if default_attempts { update.default_attempts() } else { update };
@@ -190,7 +207,7 @@ fn warn_if_capped(queue: &QueueInfo, asked: &[(String, u32)]) {
     }
 }
 
-/// One line, and one more for each override, task with its own attempts, failure handler and annotation.
+/// One line, and one more for each override, task with its own attempts, failure handler, `undoes` and annotation.
 fn settings_of(queue: &QueueInfo) -> String {
     let paused = if queue.paused { ", paused" } else { "" };
     let line = |(key, value): (&String, _)| format!("\n  {} = {}", shown_apart(key), shown(value));
@@ -201,8 +218,11 @@ fn settings_of(queue: &QueueInfo) -> String {
     let of_task =
         |(task, most): (&String, _)| format!("\n  max attempts of {}: {most}", shown_apart(task));
     let tasks: String = queue.task_attempts().iter().map(of_task).collect();
+    let undoes =
+        |(task, undoes): (&String, _)| format!("\n  undoes of {}: {undoes}", shown_apart(task));
+    let undoes: String = queue.undoes().iter().map(undoes).collect();
     let (name, settings) = (named(&queue.name), phrases(queue).join(", "));
-    format!("{name}: {settings}{paused}{overrides}{tasks}{handlers}{annotations}")
+    format!("{name}: {settings}{paused}{overrides}{tasks}{handlers}{undoes}{annotations}")
 }
 
 /// The arguments of `pause`.

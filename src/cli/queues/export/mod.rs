@@ -65,7 +65,7 @@ pub(crate) struct ExportArguments {
     #[arg(long, requires = "output", conflicts_with = "backup")]
     remove: bool,
 
-    /// With --remove: also take failure handlers, and jobs with a parent, children, a checkpoint, a wait or signals. An import cannot restore those
+    /// With --remove: also take failure handlers, and jobs with a parent, children, a checkpoint, a wait or signals. An import cannot restore those, and their descendants are removed with them, also in other queues
     #[arg(long, requires = "remove")]
     flow_jobs: bool,
 

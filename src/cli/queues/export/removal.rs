@@ -133,10 +133,7 @@ impl Removal {
         for page in &self.pages {
             for (state, saved) in &page.ids {
                 let mut ids = saved.clone();
-                // A dead job takes no signals.
-                if *state != i32::from(State::Dead) {
-                    page.leave_out_signalled(client, &mut ids).await?;
-                }
+                page.leave_out_signalled(client, &mut ids).await?;
                 let request = ChangeItemsRequest {
                     queue: page.search.queue.clone(),
                     action: Action::Remove.into(),

@@ -121,8 +121,12 @@ impl FilterArguments {
         }
     }
 
+    pub(crate) fn has_cause(&self) -> bool {
+        self.cause.is_some()
+    }
+
     /// Whether it asks why or where jobs died.
-    pub(crate) fn is_about_death(&self) -> bool {
+    fn is_about_death(&self) -> bool {
         self.cause.is_some() || self.source.is_some()
     }
 

@@ -27,7 +27,7 @@ pub(crate) struct ItemArguments {
     #[arg(long, value_name = "NAME", value_parser = short_text)]
     group: Option<String>,
 
-    /// Deduplication key: skip the job if one of its task or topic with this key waits in the queue. See also `ftqueue set --keep-keys`
+    /// Deduplication key: skip the job if one of its task or topic with this key waits in the queue. If that one has begun, this one waits for its end. See also `ftqueue set --keep-keys`
     #[arg(long, value_name = "KEY", value_parser = short_text)]
     pub(crate) key: Option<String>,
 

@@ -22,11 +22,13 @@ use crate::net::proto::NewItem;
 use crate::server::api::offline::{check_item, scope_of};
 
 /// What `export` and `peek --json` tell of a job's past. A new job has none.
-const IGNORED: [&str; 11] = [
+const IGNORED: [&str; 13] = [
     "lease",
     "time_left_ms",
     "worker",
     "waits_for",
+    "handler",
+    "outdated",
     "first_time_ms",
     "move_time_ms",
     "suspect",
@@ -49,7 +51,7 @@ pub(super) struct Entry {
     pub(super) item: NewItem,
     /// Whether it is dead, or a dead letter.
     pub(super) is_dead: bool,
-    /// Whether it is dead because it was cancelled or has expired.
+    /// Whether it is dead because it was cancelled or has expired, or a later job has outdated it.
     pub(super) is_unwanted: bool,
     /// The queue that a dead letter came from.
     source: Option<String>,
@@ -136,10 +138,13 @@ impl Entry {
                 ..NewItem::default()
             },
             is_dead: is_dead || source.is_some(),
-            is_unwanted: is_dead
-                && last_error.is_some_and(|it| {
-                    UNWANTED.iter().any(|cause| it.split("; last error: ").next() == Some(cause))
-                }),
+            is_unwanted: fields.take("outdated", flag)?.unwrap_or_default()
+                || is_dead
+                    && last_error.is_some_and(|it| {
+                        UNWANTED
+                            .iter()
+                            .any(|cause| it.split("; last error: ").next() == Some(cause))
+                    }),
             source: source.flatten(),
             origin,
             has_begun: attempts.is_some_and(|it| it != "0") || fields.0.contains_key("lease"),

@@ -33,7 +33,7 @@ const CLEAR: &str = "\x1b[H\x1b[2J";
 #[command(after_help = "\
 `ready` jobs wait for a worker. `leased` jobs are with a worker. `delayed` jobs wait for their time or their next attempt. \
 `suspended` jobs wait for a signal or their children, or sleep. That column appears only if there are any; JSON and --state count them as delayed. \
-`dead` jobs expired, were cancelled or failed their last attempt: `ftqueue peek NAME --state dead` shows why, `ftqueue retry NAME --failed` tries the failed ones again. \
+`dead` jobs expired, were cancelled or failed their last attempt: `ftqueue peek NAME --state dead` shows why, `ftqueue retry NAME` tries the failed ones again. \
 The column includes those that have moved to a dead-letter queue; in JSON, they are `dead_letters`.
 
 `age` is that of the next ready job. `in/s` and `out/s` count the jobs that were pushed and done, over the last minute. `note` \

@@ -10,7 +10,7 @@ use crate::cli::exit::Exit;
 use crate::cli::flags::arguments::{ConnectionArguments, OutputArguments};
 use crate::cli::output::utc::utc;
 use crate::cli::queues::common::caller::Caller;
-use crate::cli::queues::common::json::{ItemRecord, since_1970};
+use crate::cli::queues::common::json::{ItemRecord, handler_name, since_1970};
 use crate::cli::queues::common::output::{named, print, table, tell};
 use crate::cli::queues::flags::filter::{FILTER, FilterArguments, Simple};
 use crate::cli::queues::flags::queue::queue_name;
@@ -35,7 +35,8 @@ const DETAILS: usize = 4;
 Lists jobs by id and changes nothing. A long body is cut; --json has all of it. With --id or --key alone, \
 the exit code is 1 if there is no such job. `ftqueue events` also finds finished jobs.
 
-A job that waits for a signal or its children, or sleeps, is shown as `suspended`. --state and JSON count it as delayed.
+A job that waits for a signal or its children, or sleeps, is shown as `suspended`. --state and JSON count it as delayed. \
+The details name the job that it waits for, how far a dead job's failure handler is, and whether a later job has outdated it.
 
 --key finds the jobs of all tasks, unless you add --task.
 
@@ -171,6 +172,8 @@ fn row(job: &Job, source: Option<&JobSource>) -> Vec<String> {
         ("child of", job.is_child().then(parent)),
         ("progress", job.progress().map(|it| it.to_string())),
         ("waits for", job.waits_for().map(|id| format!("job {id}"))),
+        ("failure handler", job.handler().map(|it| handler_name(it).to_owned())),
+        ("outdated:", job.is_outdated().then(|| "a later job with its key has run".to_owned())),
     ];
     let line = |(name, value): (&str, Option<String>)| Some(format!("{name} {}", value?));
     let details: Vec<_> = details
@@ -260,7 +263,7 @@ async fn children(
     mut show: impl FnMut(&Job) -> io::Result<()>,
 ) -> io::Result<Result<bool, CallError>> {
     let queues = match caller.client.get_job(queue, id).await {
-        // Children outlive a parent that is purged.
+        // A parent that is done can have left children.
         Err(error) if error.reason() != "ITEM_NOT_FOUND" => Err(error),
         _ => caller.client.queues_with_children().await,
     };

@@ -1,11 +1,13 @@
 //! Finds a queue's dead jobs that are ready jobs: those in its dead-letter queue, and those that other queues have sent to it.
 
+use std::collections::BTreeSet;
+
 use crate::cli::output::paste::quoted_visibly;
 use crate::cli::queues::common::caller::Caller;
 use crate::cli::queues::common::output::{named, tell};
-use crate::client::{CallError, Change, Filter, ItemState, QueueInfo, Selection};
+use crate::client::{CallError, Change, Filter, ItemState, QueueInfo, RetryMode, Selection};
 use crate::model::operation::work::limits::{HANDLER, MAX_TOUCHED};
-use crate::net::proto::{DeadLetters, GetQueueReportRequest};
+use crate::net::proto::{DeadLetters, GetQueueReportRequest, ListTasksRequest};
 
 /// Dead letters, with the names of the queues that have them.
 pub(crate) type Letters = Vec<(String, Selection)>;
@@ -14,8 +16,6 @@ pub(crate) type Letters = Vec<(String, Selection)>;
 #[derive(Default)]
 pub(crate) struct Places {
     pub(crate) all: Vec<DeadLetters>,
-    /// Whether the caller may read the queue itself.
-    pub(crate) may_read: bool,
     /// How many letters `select` has left out, because the caller may not retry them.
     pub(crate) barred: u64,
 }
@@ -33,8 +33,7 @@ impl Places {
         if let Some(name) = found.dead_queue().filter(is_hidden).map(named) {
             caller.hint(&format!("the dead-letter queue {name} is left out: it is missing, or you lack the permission `read`"));
         }
-        let may_read = report.queue.and_then(|it| it.may).is_some_and(|it| it.read);
-        Ok(Self { all: report.dead_letters, may_read, barred: 0 })
+        Ok(Self { all: report.dead_letters, barred: 0 })
     }
 
     /// Where a filter finds more than it does in the queue itself. Unless it `has_state`, it finds the letters in that queue anyway.
@@ -140,13 +139,14 @@ pub(crate) fn count(letters: &Letters) -> u64 {
 pub(crate) async fn retry(
     caller: &Caller,
     letters: &Letters,
+    mode: Option<RetryMode>,
     mut progress: impl FnMut(u64),
 ) -> Result<(), CallError> {
     for (queue, selected) in letters {
         let (mut rest, mut most) = (selected.ids(), MAX_TOUCHED);
         while !rest.is_empty() {
             let (ids, later) = rest.split_at(most.min(rest.len()));
-            let step = Selection::from_iter(ids.iter().copied());
+            let step = mode.into_iter().fold(ids.iter().copied().collect(), Selection::retry_mode);
             match caller.client.move_selected(queue, None, &step, |it| progress(it.moved)).await {
                 Ok(_) => (rest, most) = (later, MAX_TOUCHED.min(2 * most)),
                 // A step moves whole or not at all, so a small queue would never get its letters back.
@@ -173,15 +173,35 @@ pub(crate) async fn of_queue(
         }
         if ids.is_empty() {
             let mut found = client.select_jobs(&place.queue, &filter).await?;
-            let settings = client.get_queue(queue).await?.answer;
-            for task in settings.on_failure().iter().filter(|_| filter.0.task.is_empty()) {
-                let handlers = filter.clone().task(format!("{task}{HANDLER}"));
-                found.leave_out(&client.select_jobs(&place.queue, &handlers).await?);
-            }
+            leave_out_handlers(caller, (queue, &place.queue), &filter, &mut found).await?;
             letters.push((place.queue.clone(), found));
         }
     }
     Ok(letters)
+}
+
+/// Leaves out the failure handlers of `queue` that a filter has found in `place`, unless it names a task. A handler has the body
+/// of its job, so the filter of an earlier cancel finds it too. Without it, nothing undoes that job.
+pub(crate) async fn leave_out_handlers(
+    Caller { client, .. }: &Caller,
+    (queue, place): (&str, &str),
+    filter: &Filter,
+    found: &mut Selection,
+) -> Result<(), CallError> {
+    if found.ids().is_empty() || !filter.0.task.is_empty() {
+        return Ok(());
+    }
+    let settings = client.get_queue(queue).await?.answer;
+    let mut tasks =
+        BTreeSet::from_iter(settings.on_failure().iter().map(|task| format!("{task}{HANDLER}")));
+    // A job can get a handler before its queue knows of that.
+    let list =
+        client.read(ListTasksRequest { queue: queue.to_owned(), ..Default::default() }).await?;
+    tasks.extend(list.tasks.into_iter().map(|it| it.task).filter(|it| it.ends_with(HANDLER)));
+    for task in tasks {
+        found.leave_out(&client.select_jobs(place, &filter.clone().task(task)).await?);
+    }
+    Ok(())
 }
 
 pub(crate) fn is_at_limit(error: &CallError) -> bool {
