@@ -57,7 +57,7 @@ fn stall((stall, item_id): (Stall, u64)) -> proto::Stall {
             "unknown_task",
             "a worker that has their task",
             "Finish the deploy, or start such a worker. If a rollback has removed their task or subscriber, free their groups with \
-             'ftqueue cancel QUEUE ID'. A failure handler that was removed holds up the retry of its job: turn it off with \
+             'ftqueue cancel QUEUE ID'. A failure handler that was removed holds up its job's key and parent: turn it off with \
              'ftqueue set QUEUE --no-on-failure TASK', and end it with 'ftqueue cancel QUEUE --task TASK.on_failure --waiting'.",
         ],
         Stall::Checkpoint => [

@@ -134,11 +134,19 @@ fn remedy(holder: &Holder) -> String {
         return advice;
     }
     let purge = |state: &str| format!("'ftqueue purge {name} --state {state}'");
+    // A purge gives a live job no failure handler.
+    let give_up = |state: &str| {
+        format!(
+            "remove the jobs with {}. If their failure handlers must run, use 'ftqueue cancel {name} --state {state}' instead, and then {}.",
+            purge(state),
+            purge("dead")
+        )
+    };
     let drains = if has_live_flows(holder) && !holder.paused { DRAINS } else { "" };
     if let id @ 1.. = holder.parent_id {
         return format!(
             "{drains}{}Its job {id} holds {} of its children's results until it drops them or finishes. To give up that flow, run \
-             'ftqueue purge {name} --id {id}'.",
+             'ftqueue cancel {name} {id}', which lets its failure handlers run, and then 'ftqueue purge {name} --id {id}'.",
             if drains.is_empty() { "" } else { " " },
             ByteSize(holder.parent_bytes)
         );
@@ -156,22 +164,21 @@ fn remedy(holder: &Holder) -> String {
         "ready" if holder.paused => format!(
             "Its jobs are mostly ready, but it is paused: resume it with 'ftqueue resume {name}'."
         ),
-        "ready" => format!(
-            "Its jobs are mostly ready: start more workers, or remove the jobs with {}.",
-            purge("ready")
-        ),
+        "ready" => {
+            format!("Its jobs are mostly ready: start more workers, or {}", give_up("ready"))
+        }
         "leased" => format!(
             "Its jobs are mostly leased: workers hold them. 'ftqueue workers {name}' shows which, and for how long."
         ),
         "delayed" => format!(
-            "Its jobs are mostly delayed: they wait for their due time, a retry or their children. If they fail, fix the cause \
-             (see 'ftqueue peek {name} --state delayed'), or remove them with {}.",
-            purge("delayed")
+            "Its jobs are mostly delayed: they wait for their due time, a retry, their children or another job. If they fail, fix the cause \
+             (see 'ftqueue peek {name} --state delayed'), or {}",
+            give_up("delayed")
         ),
         "dead" => format!(
             "Its jobs are mostly dead: they failed or expired, and no worker gets them. Retry them with \
              'ftqueue retry {name} --failed', remove them with {}, or limit how long they stay with \
-             'ftqueue set {name} --keep-dead 24h'.",
+             'ftqueue set {name} --keep-dead 24h'. A job leaves only after its failure handler, so keep the workers running.",
             purge("dead")
         ),
         "" => format!(

@@ -53,8 +53,8 @@ pub(super) fn dead(subject: &Subject<'_>) -> Option<Draft> {
         return None;
     }
     let advice = format!(
-        "'ftqueue tasks {name}' shows why, and 'ftqueue retry {name} --failed' retries failed jobs. They keep their finished \
-         steps: if a failure handler has undone those, retry with --from-start instead."
+        "'ftqueue tasks {name}' shows why, and 'ftqueue retry {name} --failed' retries failed jobs with their flows. \
+         It says if you must choose --resume or --from-start."
     );
     if fresh >= MANY_DEATHS {
         let headline = format!("{} of {} died in the last hour", jobs(fresh), subject.name());

@@ -6,7 +6,7 @@ use crate::core::jobs::queue::{KeyHolder, SilentSchedule};
 use crate::model::operation::work::Schedule;
 use crate::server::monitor::diagnosis::words::in_sentence;
 
-/// A short interval skips many firings while one job waits or runs as usual. So skips count only after this time.
+/// A short interval skips many firings while one job waits or runs as usual. So skips are a warning only after this time.
 const LONG_MS: u64 = 600_000;
 
 /// A schedule that sends no jobs.
@@ -16,11 +16,11 @@ pub(crate) struct Blocked {
     skips: Option<Skips>,
 }
 
-/// Why it skips its firings. The id is that of the job that holds its key.
+/// Why it skips its firings. The id is that of the job that has its key's turn, or else of the firing that has not begun.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Skips {
     Backoff(u64),
-    KeyHeld(u64),
+    KeyHeld { id: u64, is_long: bool },
 }
 
 impl Blocked {
@@ -55,12 +55,13 @@ impl Blocked {
                      'ftqueue retry {queue} {id} --now' ends the wait."
                 ),
             ),
-            Some(Skips::KeyHeld(id)) => (
+            Some(Skips::KeyHeld { id, .. }) => (
                 "key_held",
                 id,
                 "keeps skipping its firings",
                 format!(
-                    "Job {id} holds its key. 'ftqueue peek {queue} --id {id}' shows that job, and 'ftqueue cancel {queue} {id}' ends it."
+                    "Job {id} holds its key. 'ftqueue peek {queue} --id {id}' shows that job, and what it waits for. To go on without it, \
+                     run 'ftqueue cancel {queue} {id}', or cancel the failure handler for which it waits."
                 ),
             ),
             None => return None,
@@ -68,7 +69,9 @@ impl Blocked {
         let headline =
             format!("The schedule {} of {} {what}", in_sentence(&self.name), subject.name());
         let draft = Draft::new(&format!("schedule_{cause}"), "schedule blocked", headline, advice);
-        Some(Draft { item_id, schedule: self.name.clone(), ..draft })
+        let is_usual = cause == "key_held"
+            && matches!(self.skips, Some(Skips::KeyHeld { is_long: false, .. }));
+        Some(Draft { item_id, schedule: self.name.clone(), ..draft.warns_if(!is_usual) })
     }
 }
 
@@ -79,7 +82,7 @@ fn skips(schedule: &Schedule, holder: KeyHolder) -> Option<Skips> {
     }
     let since = Some(schedule.last_pushed()).filter(|time| *time > 0).unwrap_or(holder.push_time);
     let is_long = schedule.skips.last.saturating_sub(since) >= LONG_MS;
-    (is_long && has_skipped_twice(schedule)).then_some(Skips::KeyHeld(holder.id))
+    has_skipped_twice(schedule).then_some(Skips::KeyHeld { id: holder.id, is_long })
 }
 
 /// Whether it has skipped two firings since its last job. The count alone cannot tell, because it is never reset.
@@ -114,14 +117,16 @@ mod tests {
     }
 
     #[test]
-    fn skips_count_if_the_holder_is_in_backoff_or_they_go_on_for_long() {
-        let (backoff, held) = (Some(Skips::Backoff(7)), Some(Skips::KeyHeld(7)));
+    fn skips_count_if_the_holder_is_in_backoff_or_there_are_two_in_a_row() {
+        let (backoff, held) =
+            (Some(Skips::Backoff(7)), |is_long| Some(Skips::KeyHeld { id: 7, is_long }));
         for (cron, seconds, is_in_backoff, expected) in [
             ("0 * * * *", 3_600, true, backoff),
             ("0 * * * *", 3_600, false, None),
-            ("0 * * * *", 7_200, false, held),
-            ("@every 10s", 590, false, None),
-            ("@every 10s", 600, false, held),
+            ("0 * * * *", 7_200, false, held(true)),
+            ("@every 10s", 10, false, None),
+            ("@every 10s", 20, false, held(false)),
+            ("@every 10s", 600, false, held(true)),
         ] {
             let holder = KeyHolder { id: 7, is_in_backoff, push_time: 0 };
             assert_eq!(
@@ -137,7 +142,7 @@ mod tests {
         let mut schedule = skipping("0 * * * *", 7_200);
         schedule.skips.last_pushed = 0;
         let holder = KeyHolder { id: 7, is_in_backoff: false, push_time: MIDNIGHT };
-        assert_eq!(skips(&schedule, holder), Some(Skips::KeyHeld(7)));
+        assert_eq!(skips(&schedule, holder), Some(Skips::KeyHeld { id: 7, is_long: true }));
         schedule.skips.count = 1;
         assert_eq!(skips(&schedule, holder), None);
     }
