@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use ftqueue::testing::proto::monitor_client::MonitorClient;
 use ftqueue::testing::proto::{JobEvent, ListEventsRequest, NewItem, Queue};
-use ftqueue::{Change, Client, ClientOptions, Filter, ItemState};
+use ftqueue::{Cause, Change, Client, ClientOptions, Filter, ItemState};
 
 use super::super::backlog::jobs::{Jobs, NONE_FAILS};
 use super::super::backlog::site::{Site, bytes_in};
@@ -115,7 +115,7 @@ async fn change(site: &Site, count: usize) {
     jobs.push(count).await.expect("the jobs to change do not fit");
     let endpoints = site.cluster.replicas.iter().map(|it| it.grpc.to_string().parse().unwrap());
     let (client, all) = (Client::new(endpoints, ClientOptions::default()), count as u64);
-    let cancelled = Filter::default().state(ItemState::Dead).error("cancelled");
+    let cancelled = Filter::default().state(ItemState::Dead).cause(Cause::Cancelled);
     for (what, change, filter, ready_and_dead) in [
         ("cancel", Change::Cancel, Filter::default().state(ItemState::Ready), [0, all]),
         ("retry", Change::Retry, cancelled, [all, 0]),

@@ -16,6 +16,11 @@ async fn inherit(client: &Client, task: &str, checkpoint: Value) -> u64 {
     job.lease
 }
 
+/// Each odd one is skipped, because the one before it keeps their key.
+fn twin(n: u64) -> NewJob {
+    part(n).key((n / 2).to_string()).keep_key(Duration::from_secs(3_600))
+}
+
 fn checkpoint(job: &Job) -> Value {
     serde_json::from_slice(&job.saved().unwrap().checkpoint).unwrap()
 }
@@ -133,10 +138,9 @@ async fn a_retry_judges_again_without_repeating_a_step_and_a_skipped_child_is_no
     let _log = run_logged(Worker::new(client.clone(), ["top"]), move |job| {
         let steps = steps.clone();
         async move {
-            let child = |n| part(n).key("same");
-            job.spawn(Spawn::new("first", "parts"), 0..2, child).await?;
+            job.spawn(Spawn::new("first", "parts"), 0..2, twin).await?;
             let first = job.join::<Option<u64>>().await?;
-            job.spawn(Spawn::new("second", "parts"), 2..4, child).await?;
+            job.spawn(Spawn::new("second", "parts"), 2..4, twin).await?;
             let second = job.join_allowing_failures::<u64>().await?;
             let step = job.step("count", async { Ok(steps.fetch_add(1, Relaxed)) }).await?;
             if second.failed > 0 {
@@ -165,7 +169,7 @@ async fn a_retry_judges_again_without_repeating_a_step_and_a_skipped_child_is_no
 async fn a_skipped_child_has_failed_if_its_result_is_needed() {
     let (_cluster, client) = start().await;
     run_logged(Worker::new(client.clone(), ["top"]), async |job: Flow| {
-        job.spawn(Spawn::new("twins", "parts"), 0..2, |n| part(n).key("same")).await?;
+        job.spawn(Spawn::new("twins", "parts"), 0..2, twin).await?;
         let sum: u64 = job.join::<u64>().await?.iter().sum();
         Err(Release::failed(format!("a wrong sum of {sum}")).dead())
     });

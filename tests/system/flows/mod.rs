@@ -3,6 +3,7 @@
 mod commands;
 mod deploys;
 mod library;
+mod life;
 mod permissions;
 mod released;
 mod shell;

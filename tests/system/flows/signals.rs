@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-use ftqueue::{Batch, Cause, NewSignal, SignalWait};
+use ftqueue::{Batch, Cause, NewSignal, RetryMode, Selection, SignalWait};
 
 use super::*;
 
@@ -140,7 +140,7 @@ async fn a_handler_gets_each_death_and_no_forged_one() {
     // Each wait warns once of its follow-up. So the second warning shows that a retry waits again.
     let waits = || lines.borrow().matches("sends its follow-ups only when it is done").count();
     assert_eq!(waits(), 1);
-    let first = [1].into_iter().collect();
+    let first = Selection::from_iter([1]).retry_mode(RetryMode::Resume);
     assert_eq!(client.change_jobs("top", ftqueue::Change::Retry, &first, drop).await.unwrap(), 1);
     has(&death(&client, "top", 1).await, "'go' has timed out");
     assert_eq!(waits(), 2);

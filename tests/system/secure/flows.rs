@@ -277,3 +277,52 @@ async fn a_childs_worker_adds_only_so_many_siblings_unless_it_can_push_to_the_pa
     }
     assert_eq!([add(part).await, add(admin).await], ["RIGHT_MISSING", "OK"]);
 }
+
+#[tokio::test]
+async fn the_retry_of_a_child_needs_manage_on_its_roots_queue_and_does_not_name_that() {
+    let site = Site::new();
+    site.add_caller("part", "manage = ['parts']\nread = ['parts']");
+    site.add_caller("viewer", "manage = ['parts']\nread = ['payroll']");
+    site.add_caller("both", "manage = ['parts', 'payroll']");
+    let cluster = site.start(1, &[]).await;
+    let line = Line::open(cluster.replicas[0].grpc, &tls(&site)).await.unwrap();
+    let [part, viewer, both, admin] =
+        &["part", "viewer", "both", "admin"].map(|it| line.as_caller(&site, it));
+    push(admin, "payroll").await;
+    let (lease, children) = (receive(admin, "payroll").await.lease, one("parts", false));
+    let save = SaveRequest { lease, version: 1, children, wait: Some(0), ..Default::default() };
+    assert_eq!(outcome(admin, "Save", save).await, "OK");
+    for queue in ["parts", "payroll"] {
+        step_and_release(admin, queue, "begun", true).await;
+    }
+
+    let (queue, ids) = ("parts".to_owned(), vec![1]);
+    let by_id = RetryItemsRequest { queue: queue.clone(), ids: ids.clone() };
+    let all = RetryItemsRequest { ids: Vec::new(), ..by_id.clone() };
+    let action = change_items_request::Action::Retry.into();
+    let change = ChangeItemsRequest { queue: queue.clone(), action, ids, ..Default::default() };
+    let (by, action) =
+        (Some(change_flow_request::By::Id(1)), change_flow_request::Action::Retry.into());
+    let flow = ChangeFlowRequest { queue, by, action, ..Default::default() };
+    for (caller, knows_root) in [(part, false), (viewer, true)] {
+        let one: RetryItemsResponse = call(caller, "RetryItems", by_id.clone()).await.unwrap();
+        let all: RetryItemsResponse = call(caller, "RetryItems", all.clone()).await.unwrap();
+        let change: ChangeItemsResponse =
+            call(caller, "ChangeItems", change.clone()).await.unwrap();
+        let flow: ChangeFlowResponse = call(caller, "ChangeFlow", flow.clone()).await.unwrap();
+        assert_eq!((one.retried, all.retried, change.changed, flow.jobs), (0, 0, 0, 0));
+        for left_dead in [one.left_dead, all.left_dead, change.left_dead, flow.left_dead] {
+            let [left] = &left_dead[..] else { panic!("{left_dead:?}") };
+            assert_eq!((left.reason(), left.count, left.id), (left_dead::Reason::OutOfReach, 1, 1));
+            assert!(knows_root || !left.message.contains("payroll"), "{left:?}");
+        }
+    }
+    let dead = async |queue: &str| {
+        let request = GetQueueRequest { queue: queue.into() };
+        call::<GetQueueResponse>(admin, "GetQueue", request).await.unwrap().queue.unwrap().dead
+    };
+    assert_eq!([dead("parts").await, dead("payroll").await], [1, 1]);
+    assert_eq!(call::<RetryItemsResponse>(both, "RetryItems", by_id).await.unwrap().retried, 1);
+    receive(admin, "parts").await;
+    assert_eq!(dead("payroll").await, 0);
+}
