@@ -110,7 +110,7 @@ func (c Client) ListResults(ctx context.Context, request ListResultsRequest) (*L
 // Sends a named value to one job. If the job waits for that name, it is delivered again. Otherwise it keeps the signal for a
 // later wait. It needs the permission `signal`.
 //
-// Errors: NOT_FOUND (reasons QUEUE_NOT_FOUND, ITEM_NOT_FOUND), FAILED_PRECONDITION (reasons KEY_AMBIGUOUS, JOB_DEAD),
+// Errors: NOT_FOUND (reasons QUEUE_NOT_FOUND, ITEM_NOT_FOUND), FAILED_PRECONDITION (reason JOB_DEAD),
 // RESOURCE_EXHAUSTED (reasons SIGNALS_FULL, ITEMS_FULL), and those of every call.
 func (c Client) SendSignal(ctx context.Context, request SendSignalRequest) (*SendSignalResponse, error) {
 	call := Call{Path: "/ftqueue.v1.Queues/SendSignal", Request: &request, Repeatable: false}
@@ -120,10 +120,10 @@ func (c Client) SendSignal(ctx context.Context, request SendSignalRequest) (*Sen
 	return invoke[SendSignalResponse](ctx, c, call)
 }
 
-// Cancels or retries a job with its descendants, in all queues. A call ends after about half a second: repeat it with its
-// next_page_token until that is empty. It needs the permission `manage` on each queue of the flow.
+// Cancels or retries a job by its id or key, also as a dead letter. Its descendants follow in all queues, without the caller.
+// Repeat it with its next_page_token until that is empty. It needs the permission `manage` on the queue that has the job.
 //
-// Errors: NOT_FOUND (reasons QUEUE_NOT_FOUND, ITEM_NOT_FOUND), FAILED_PRECONDITION (reason HANDLER_UNFINISHED), and those of every call.
+// Errors: NOT_FOUND (reasons QUEUE_NOT_FOUND, ITEM_NOT_FOUND), and those of every call.
 func (c Client) ChangeFlow(ctx context.Context, request ChangeFlowRequest) (*ChangeFlowResponse, error) {
 	call := Call{Path: "/ftqueue.v1.Queues/ChangeFlow", Request: &request, Repeatable: false}
 	if isSet(request.PageToken) {
@@ -237,7 +237,7 @@ func (c Client) FreeKey(ctx context.Context, request FreeKeyRequest) (*FreeKeyRe
 	return invoke[FreeKeyResponse](ctx, c, call)
 }
 
-// Removes items, leased ones too.
+// Removes items. One that others wait for is cancelled, and leaves once it is settled. Its descendants leave with it.
 //
 // Errors: NOT_FOUND (reason QUEUE_NOT_FOUND), and those of every call.
 func (c Client) RemoveItems(ctx context.Context, request RemoveItemsRequest) (*RemoveItemsResponse, error) {
@@ -245,7 +245,7 @@ func (c Client) RemoveItems(ctx context.Context, request RemoveItemsRequest) (*R
 	return invoke[RemoveItemsResponse](ctx, c, call)
 }
 
-// Makes dead items ready again. Their attempts count from 0, and they no longer expire.
+// Retries dead jobs, each with its whole flow, once that is settled. Their attempts count from 0, and they no longer expire.
 //
 // Errors: NOT_FOUND (reason QUEUE_NOT_FOUND), and those of every call.
 func (c Client) RetryItems(ctx context.Context, request RetryItemsRequest) (*RetryItemsResponse, error) {
@@ -699,6 +699,12 @@ type NewItem struct {
 	// It is removed this long after its push, unless a worker has it then: 1 s to 366 days. Not together with ttl. The queue's
 	// Policy.max_age holds too.
 	MaxAge *time.Duration `wire:"12"`
+	// Its task's Policy.keep_keys. It counts only in a queue that has neither keep_keys nor key_window.
+	KeepKey *time.Duration `wire:"13"`
+	// Likewise its task's Policy.key_window, which wins over keep_key.
+	KeyWindow *time.Duration `wire:"14"`
+	// Whether its task has a failure handler. It then gets one also before the queue knows that: see SetQueueRequest.on_failure.
+	OnFailure bool `wire:"15"`
 }
 
 // Names a request that changes something, so that retries count once. Requests with the same name are executed once, at
@@ -892,7 +898,7 @@ type Item struct {
 	// How often it was handed out, including this time. Hand-outs that were released as untried do not count.
 	Attempts uint32 `wire:"6"`
 	// Why the last attempt failed: what the worker said, "lease ended", "cancelled" or "expired". An item that expired
-	// after a failed attempt has both: "expired; last error: ...".
+	// after a failed attempt has both: "expired; last error: ...". While it is delayed for another job, this says so instead.
 	LastError string `wire:"7"`
 	// How long its lease or delay lasts at least, from when the replica answered. The time that the call took is subtracted.
 	TimeLeft *time.Duration `wire:"8"`
@@ -916,8 +922,8 @@ type Item struct {
 	ExpireTime time.Time `wire:"15"`
 	// The name of the worker that got it last, as that worker gave it.
 	Worker string `wire:"16"`
-	// Only in ListItems, FindItems and GetItem, for a ready item whose group has no capacity: the id of the item that it
-	// waits for. That one is leased, or waits for its retry.
+	// Not in Receive: the id of the item in its queue that it waits for. For a ready item, that one takes its group's capacity.
+	// For a delayed or dead one, it has the turn of its key, or is its failure handler.
 	WaitsFor uint64 `wire:"19"`
 	// The topic to which it was published; empty if it is no event.
 	Topic string `wire:"20"`
@@ -946,6 +952,10 @@ type Item struct {
 	KeyScope string `wire:"32"`
 	// When NewItem.max_age removes it; not set if never.
 	RemoveTime time.Time `wire:"33"`
+	// For a dead job or a dead letter: how far its failure handler is.
+	Handler Handler `wire:"34"`
+	// Whether it is dead, and a later job with its key has ended since. No retry takes it until FreeKey frees that key.
+	Outdated bool `wire:"35"`
 }
 
 // The state of an item.
@@ -958,7 +968,7 @@ const (
 	StateReady State = 1
 	// A worker has it.
 	StateLeased State = 2
-	// It waits for its due time, for the time of its next attempt, for its children, or for a signal.
+	// It waits for its due time, for the time of its next attempt, for its children, for a signal, or for another job.
 	StateDelayed State = 3
 	// Its last attempt failed, it expired, or it was cancelled. It stays until it is retried or removed.
 	StateDead State = 4
@@ -971,6 +981,30 @@ func (v State) String() string {
 
 // LogValue gives a log in JSON the word too.
 func (v State) LogValue() slog.Value {
+	return slog.StringValue(v.String())
+}
+
+// The state of a dead job's failure handler.
+type Handler int32
+
+const (
+	// It gets none, or it died before release 0.7.0.
+	HandlerUnspecified Handler = 0
+	// The handler has not ended.
+	HandlerPending Handler = 1
+	// It was acked.
+	HandlerSucceeded Handler = 2
+	// It is dead, or was removed.
+	HandlerFailed Handler = 3
+)
+
+// String returns the value as a word, or as a number if it is of a newer release.
+func (v Handler) String() string {
+	return word(v, map[Handler]string{0: "unspecified", 1: "pending", 2: "succeeded", 3: "failed"})
+}
+
+// LogValue gives a log in JSON the word too.
+func (v Handler) LogValue() slog.Value {
 	return slog.StringValue(v.String())
 }
 
@@ -1004,7 +1038,7 @@ type Saved struct {
 
 // All children that a job has ever started. Each counts in exactly one field.
 type Children struct {
-	// They are ready, leased or delayed.
+	// They are ready, leased or delayed, or dead and not settled yet.
 	Live uint64 `wire:"1"`
 	// They were acked.
 	Done uint64 `wire:"2"`
@@ -1012,7 +1046,7 @@ type Children struct {
 	Dead uint64 `wire:"3"`
 	// They were removed without an ack, for example by a purge.
 	Removed uint64 `wire:"4"`
-	// Their keys were taken, or later jobs have replaced them.
+	// Their keys were kept.
 	Skipped uint64 `wire:"5"`
 }
 
@@ -1090,6 +1124,8 @@ type Failure struct {
 	Attempts uint32 `wire:"6"`
 	// Its key; empty if it has none.
 	Key string `wire:"7"`
+	// Only in Receive, for a failure handler: the checkpoint of the dead job, which has its saved steps.
+	Checkpoint *[]byte `wire:"8"`
 }
 
 // The request of Ack.
@@ -1295,7 +1331,7 @@ type SendSignalRequest struct {
 	Queue string `wire:"1"`
 	// The job with this id.
 	ID *uint64 `wire:"2"`
-	// The one job with this key that is not dead.
+	// The oldest live job with this key, or else the dead one that a plain retry would take.
 	Key *string `wire:"3"`
 	// What the job waits for, such as "approval": 1 to 100 bytes.
 	Name string `wire:"4"`
@@ -1308,6 +1344,8 @@ type SendSignalRequest struct {
 	OneTimeName string `wire:"7"`
 	// With key: jobs of other scopes are left out. See NewItem.key_scope.
 	KeyScope string `wire:"8"`
+	// With id: a job of another task is not found.
+	Task string `wire:"9"`
 }
 
 // The response of SendSignal.
@@ -1336,6 +1374,8 @@ type ChangeFlowRequest struct {
 	PageToken string `wire:"5"`
 	// With key: jobs of other scopes are left out. See NewItem.key_scope.
 	KeyScope string `wire:"6"`
+	// With id: a job of another task is not found.
+	Task string `wire:"7"`
 }
 
 // What is done to the flow.
@@ -1344,17 +1384,19 @@ type FlowAction int32
 const (
 	// No action is given.
 	FlowActionUnspecified FlowAction = 0
-	// Cancels the job and its descendants, also those that start meanwhile. Only the job itself gets a failure handler.
+	// Cancels the job. Its descendants end with it.
 	FlowActionCancel FlowAction = 1
-	// Retries the dead descendants, the deepest first, and then the job if it is dead.
+	// Retries the job's flow, as ChangeItems does. Of a live job, it retries the descendants that have failed.
 	FlowActionRetry FlowAction = 2
-	// Only for a dead job: removes its descendants, its checkpoint and its results, and retries it from the start.
+	// The same with RETRY_MODE_RESTART, and only for a dead job.
 	FlowActionRestart FlowAction = 3
+	// The same with RETRY_MODE_RESUME.
+	FlowActionResume FlowAction = 4
 )
 
 // String returns the value as a word, or as a number if it is of a newer release.
 func (v FlowAction) String() string {
-	return word(v, map[FlowAction]string{0: "unspecified", 1: "cancel", 2: "retry", 3: "restart"})
+	return word(v, map[FlowAction]string{0: "unspecified", 1: "cancel", 2: "retry", 3: "restart", 4: "resume"})
 }
 
 // LogValue gives a log in JSON the word too.
@@ -1366,9 +1408,9 @@ func (v FlowAction) LogValue() slog.Value {
 type ChangeFlowResponse struct {
 	// How many of the named jobs have changed.
 	Jobs uint64 `wire:"1"`
-	// How many of their descendants have changed.
+	// How many of their descendants change with them, counted up to about 100,000.
 	Descendants uint64 `wire:"2"`
-	// How many descendants are in queues that the caller cannot manage. They stay as they are, and a retry ends there.
+	// Only for the retry of a live job: how many failed descendants stay, because the caller cannot manage their queues.
 	Unreached uint64 `wire:"3"`
 	// How many descendants cannot be retried, because they were removed.
 	Gone uint64 `wire:"4"`
@@ -1378,6 +1420,52 @@ type ChangeFlowResponse struct {
 	Sequence uint64 `wire:"6"`
 	// As in RetryItemsResponse.
 	Skipped uint64 `wire:"7"`
+	// Why jobs were skipped: one entry for each reason.
+	LeftDead *[]LeftDead `wire:"8"`
+}
+
+// Jobs that a retry leaves dead for one reason.
+type LeftDead struct {
+	// Why they stay dead.
+	Reason Reason `wire:"1"`
+	// How many of the call's jobs do.
+	Count uint32 `wire:"2"`
+	// The id of the first one.
+	ID uint64 `wire:"3"`
+	// For people: why that one stays dead, and the cure.
+	Message string `wire:"4"`
+}
+
+// Why.
+type Reason int32
+
+const (
+	// No reason is given.
+	ReasonUnspecified Reason = 0
+	// An ancestor was cancelled or has expired, and the call does not name it.
+	ReasonFlowEnded Reason = 1
+	// A later job with the flow's key has run since.
+	ReasonOutdated Reason = 2
+	// Its key is kept, or another job has it.
+	ReasonKeyUsed Reason = 3
+	// A failure handler has begun, and its task does not say whether that undoes the saved work.
+	ReasonUndoesNotSet Reason = 4
+	// The saved work was not wholly undone: a handler has failed, or a child was cancelled or removed.
+	ReasonNotUndone Reason = 5
+	// It is being removed, or it is a failure handler whose job is gone.
+	ReasonGone Reason = 6
+	// Its flow begins in a queue that the caller cannot manage, or over 100 jobs above it.
+	ReasonOutOfReach Reason = 7
+)
+
+// String returns the value as a word, or as a number if it is of a newer release.
+func (v Reason) String() string {
+	return word(v, map[Reason]string{0: "unspecified", 1: "flow_ended", 2: "outdated", 3: "key_used", 4: "undoes_not_set", 5: "not_undone", 6: "gone", 7: "out_of_reach"})
+}
+
+// LogValue gives a log in JSON the word too.
+func (v Reason) LogValue() slog.Value {
+	return slog.StringValue(v.String())
 }
 
 // The request of SetQueue.
@@ -1418,6 +1506,11 @@ type SetQueueRequest struct {
 	// For an operator's change: each of its settings that an app declares becomes an override, so that no worker undoes it. The
 	// declared value ends that override instead. A full memory takes no override, and the change is then a plain one.
 	OverrideDeclared bool `wire:"15"`
+	// Whether the failure handler of each of these tasks undoes the saved steps and the children of its job. The others stay. A queue
+	// can have 200. A retry needs this once such a handler has begun: with true the job starts again, and with false it resumes.
+	Undoes map[string]bool `wire:"16"`
+	// The tasks whose entries in undoes are removed.
+	RemoveUndoes []string `wire:"17"`
 }
 
 // A queue's limits, retry delays, and how long it keeps things. In a request, a field that is not set stays as it is.
@@ -1531,6 +1624,8 @@ type Queue struct {
 	TaskAttempts map[string]uint32 `wire:"18"`
 	// Whether max_attempts is only the default, so that task_attempts can exceed it.
 	DefaultAttempts bool `wire:"19"`
+	// Only in GetQueue and SetQueue: see SetQueueRequest.undoes.
+	Undoes map[string]bool `wire:"20"`
 }
 
 // The settings of a queue that are overridden, and the values that return when they are cleared.
@@ -1838,6 +1933,11 @@ type ChangeItemsRequest struct {
 	// Only items whose last lease is lower; all if not set. With the next_lease of FindItems, an item that has run since the
 	// search is left alone. So a retry can be repeated safely.
 	BeforeLease uint64 `wire:"5"`
+	// For a retry: how jobs with saved work go on.
+	Mode RetryMode `wire:"6"`
+	// For a retry: leaves out cancelled and expired jobs, and failure handlers whose jobs are gone. Set it unless a person has named
+	// the jobs, or their cause.
+	FailedOnly bool `wire:"7"`
 }
 
 // What is done to the items.
@@ -1846,7 +1946,7 @@ type Action int32
 const (
 	// No action is given.
 	ActionUnspecified Action = 0
-	// Dead items become ready, as by RetryItems.
+	// Dead jobs are retried, as by RetryItems.
 	ActionRetry Action = 1
 	// The same, and delayed items become ready at once. Those keep their count of attempts.
 	ActionRetryNow Action = 2
@@ -1875,6 +1975,8 @@ type ChangeItemsResponse struct {
 	Sequence uint64 `wire:"2"`
 	// As in RetryItemsResponse.
 	Skipped uint32 `wire:"3"`
+	// Why jobs were skipped: one entry for each reason.
+	LeftDead *[]LeftDead `wire:"4"`
 }
 
 // The request of GetKey.
@@ -1945,7 +2047,7 @@ type RemoveItemsResponse struct {
 type RetryItemsRequest struct {
 	// The queue's name.
 	Queue string `wire:"1"`
-	// Up to 100 ids; none for the first 1,000 dead items.
+	// Up to 100 ids; none for the first 1,000 jobs that have failed and can return.
 	IDs []uint64 `wire:"2"`
 }
 
@@ -1955,9 +2057,10 @@ type RetryItemsResponse struct {
 	Retried uint32 `wire:"1"`
 	// The call's place in the order of all calls, from 1.
 	Sequence uint64 `wire:"2"`
-	// How many stay dead because their keys were used since, in a queue with keep_keys: the key is taken, or a later job with it
-	// has failed too. The descendants of such a job stay as well.
+	// How many stay dead, for the reasons in left_dead.
 	Skipped uint32 `wire:"3"`
+	// Why jobs were skipped: one entry for each reason.
+	LeftDead *[]LeftDead `wire:"4"`
 }
 
 // The request of MoveItems.
@@ -1985,8 +2088,10 @@ type MoveItemsResponse struct {
 	Stayed uint32 `wire:"3"`
 	// For the next page; empty on the last one.
 	NextPageToken string `wire:"4"`
-	// How many of those that stayed are dead letters whose keys were used since. See RetryItemsResponse.
+	// How many of those that stayed are dead letters that cannot return, for the reasons in left_dead.
 	Skipped uint32 `wire:"5"`
+	// Why jobs were skipped: one entry for each reason.
+	LeftDead *[]LeftDead `wire:"6"`
 }
 
 // The request of MoveItemsById.
@@ -1997,6 +2102,8 @@ type MoveItemsByIDRequest struct {
 	ToQueue string `wire:"2"`
 	// Up to 1,000 ids. An item that is gone, leased or dead is left out.
 	IDs []uint64 `wire:"3"`
+	// For dead letters that go back: how those with saved work go on.
+	Mode RetryMode `wire:"4"`
 }
 
 // The answer of MoveItemsById.
@@ -2007,6 +2114,8 @@ type MoveItemsByIDResponse struct {
 	Sequence uint64 `wire:"2"`
 	// As in MoveItemsResponse.
 	Skipped uint32 `wire:"3"`
+	// Why jobs were skipped: one entry for each reason.
+	LeftDead *[]LeftDead `wire:"4"`
 }
 
 // The request of SetSchedule.
@@ -2216,6 +2325,8 @@ type DeclaredTask struct {
 	HandlesEvents bool `wire:"5"`
 	// Whether another program runs it. This app then turns off nothing for it.
 	OnlySent bool `wire:"6"`
+	// See SetQueueRequest.undoes. If it is not set, what the queue has stays.
+	Undoes *bool `wire:"7"`
 }
 
 // The response of Declare.
@@ -2312,4 +2423,26 @@ type CheckReleaseRequest struct {
 
 // The response of CheckRelease.
 type CheckReleaseResponse struct {
+}
+
+// How a retried job goes on if it has saved work.
+type RetryMode int32
+
+const (
+	// It resumes, unless its failure handler has begun. Then SetQueueRequest.undoes decides.
+	RetryModeUnspecified RetryMode = 0
+	// It resumes after its saved steps, and so do its descendants.
+	RetryModeResume RetryMode = 1
+	// It starts again, without its checkpoint, descendants, results and signals.
+	RetryModeRestart RetryMode = 2
+)
+
+// String returns the value as a word, or as a number if it is of a newer release.
+func (v RetryMode) String() string {
+	return word(v, map[RetryMode]string{0: "unspecified", 1: "resume", 2: "restart"})
+}
+
+// LogValue gives a log in JSON the word too.
+func (v RetryMode) LogValue() slog.Value {
+	return slog.StringValue(v.String())
 }

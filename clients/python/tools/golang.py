@@ -26,7 +26,15 @@ _ENUM_PREFIXES = {
     "ftqueue.v1.GetJobResponse.State": "Job",
 }
 # Released programs can compare these fields' structs with ==, which a slice would forbid.
-_BEHIND_POINTERS = {"ftqueue.v1.Usage.resources"}
+_BEHIND_POINTERS = {
+    "ftqueue.v1.ChangeFlowResponse.left_dead",
+    "ftqueue.v1.ChangeItemsResponse.left_dead",
+    "ftqueue.v1.Failure.checkpoint",
+    "ftqueue.v1.MoveItemsByIdResponse.left_dead",
+    "ftqueue.v1.MoveItemsResponse.left_dead",
+    "ftqueue.v1.RetryItemsResponse.left_dead",
+    "ftqueue.v1.Usage.resources",
+}
 
 
 def package(calls: list[Any], commented: bytes) -> str:
@@ -43,6 +51,9 @@ def package(calls: list[Any], commented: bytes) -> str:
     parts += [_method(call, notes) for call in calls]
     for message in messages.values():
         parts += [_struct(message, notes), *(_enum(enum, notes) for enum in message.enum_types)]
+    used = (field.enum_type for message in messages.values() for field in message.fields)
+    shared = {enum.full_name: enum for enum in used if enum and not enum.containing_type}
+    parts += [_enum(enum, notes) for enum in shared.values()]
     return "// Code generated from proto/ by clients/python/tools/generate.py. DO NOT EDIT.\n\n" + "\n".join(parts)
 
 
@@ -104,7 +115,8 @@ def _enum(enum: Any, notes: dict[str, str]) -> str:
         for value in enum.values
     )
     kind = prefix + enum.name
-    words = ", ".join(f'{value.number}: "{value.name.split("_", 1)[1].lower()}"' for value in enum.values)
+    stem = enum.values[0].name.removesuffix("UNSPECIFIED")
+    words = ", ".join(f'{value.number}: "{value.name.removeprefix(stem).lower()}"' for value in enum.values)
     return (
         f"{_note(notes[enum.full_name])}type {kind} int32\n\nconst (\n{values})\n\n"
         "// String returns the value as a word, or as a number if it is of a newer release.\n"
@@ -123,5 +135,7 @@ def _type(field: Any) -> str:
     named = message or field.enum_type
     kind = _ENUM_PREFIXES.get(named.full_name, "") + _name(named.name) if named else _SCALARS[field.type]
     if field.is_repeated:
-        return f"*[]{kind}" if field.full_name in _BEHIND_POINTERS else f"[]{kind}"
+        kind = f"[]{kind}"
+    if field.full_name in _BEHIND_POINTERS:
+        return f"*{kind}"
     return f"*{kind}" if field.has_presence and not api.option(field, "always_set") else kind
