@@ -67,12 +67,15 @@ type batchPart struct {
 }
 
 type batchShared struct {
-	Queue    string            `json:"queue"`
-	Headers  map[string]string `json:"headers"`
-	Priority int32             `json:"priority,omitzero"`
-	Delay    float64           `json:"delay,omitzero"`
-	TTL      float64           `json:"ttl,omitzero"`
-	KeyScope string            `json:"key_scope,omitzero"`
+	Queue     string            `json:"queue"`
+	Headers   map[string]string `json:"headers"`
+	Priority  int32             `json:"priority,omitzero"`
+	Delay     float64           `json:"delay,omitzero"`
+	TTL       float64           `json:"ttl,omitzero"`
+	KeyScope  string            `json:"key_scope,omitzero"`
+	KeepKey   float64           `json:"keep_key,omitzero"`
+	KeyWindow float64           `json:"key_window,omitzero"`
+	OnFailure bool              `json:"on_failure,omitzero"`
 }
 
 func (b newBatch) MarshalJSON() ([]byte, error) {
@@ -96,7 +99,10 @@ func (b newBatch) MarshalJSON() ([]byte, error) {
 		if child.Topic != "" || child.Replace || !child.DueTime.IsZero() {
 			return nil, errors.New("a job of a batch cannot be an event, or have Replace or DueTime")
 		}
-		shared := batchShared{child.Queue, child.Headers, child.Priority, value(child.Delay).Seconds(), value(child.TTL).Seconds(), child.KeyScope}
+		shared := batchShared{
+			child.Queue, child.Headers, child.Priority, value(child.Delay).Seconds(), value(child.TTL).Seconds(), child.KeyScope,
+			value(child.KeepKey).Seconds(), value(child.KeyWindow).Seconds(), child.OnFailure,
+		}
 		if len(body.Jobs) == 0 || !reflect.DeepEqual(body.Jobs[len(body.Jobs)-1].batchShared, shared) {
 			body.Jobs = append(body.Jobs, batchPart{batchShared: shared})
 		}
@@ -116,13 +122,9 @@ func (b batchBody) children(yield func(NewJob) bool) {
 	for _, part := range b.Jobs {
 		for i, body := range part.Bodies {
 			child := NewJob{Task: part.Headers[taskHeader], Queue: part.Queue, Args: body, isForwarded: true}
-			child.Headers, child.Priority = part.Headers, part.Priority
-			if part.Delay > 0 {
-				child.Delay = new(time.Duration(part.Delay * float64(time.Second)))
-			}
-			if part.TTL > 0 {
-				child.TTL = new(time.Duration(part.TTL * float64(time.Second)))
-			}
+			child.Headers, child.Priority, child.OnFailure = part.Headers, part.Priority, part.OnFailure
+			child.Delay, child.TTL = fromSeconds(part.Delay), fromSeconds(part.TTL)
+			child.KeepKey, child.KeyWindow = fromSeconds(part.KeepKey), fromSeconds(part.KeyWindow)
 			if i < len(part.Keys) && part.Keys[i] != "" {
 				child.Key, child.KeyScope = part.Keys[i], shortened(part.KeyScope)
 			}
@@ -134,6 +136,10 @@ func (b batchBody) children(yield func(NewJob) bool) {
 			}
 		}
 	}
+}
+
+func fromSeconds(seconds float64) *time.Duration {
+	return unlessZero(time.Duration(max(seconds, 0) * float64(time.Second)))
 }
 
 // canStart limits what the sender of a batch can push with the worker's permissions.

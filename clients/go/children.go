@@ -23,7 +23,7 @@ type FlowOption func(*flowOptions)
 type flowOptions struct {
 	window                             int
 	noResults, siblings, allowFailures bool
-	// The function cannot do without a child's result, so a skip is a failure.
+	// The function cannot do without a child's result, so a skip or a plain ack is a failure.
 	needsResults bool
 }
 
@@ -146,8 +146,8 @@ func (j *Job) spawn(ctx context.Context, e *entry, children iter.Seq[NewJob], o 
 // It returns [ErrWaiting] while a child is live.
 //
 // If a child has failed, this job is dead. With [AllowFailures], that child's result is the zero R instead.
-// So is that of a child which was skipped for its key. See [Job.MissingResults].
-// A skip is no failure if R promises no result: any, struct{} or [json.RawMessage].
+// So is that of a child which was skipped for its key, or acked without a result. See [Job.MissingResults].
+// Those two are no failures if R promises no result: any, struct{} or [json.RawMessage].
 //
 // The worker needs the permission read or work on the queues of children with results. Without it, the job waits until that is granted.
 func Join[R any](ctx context.Context, job *Job, options ...FlowOption) (results []R, err error) {
@@ -175,7 +175,7 @@ func Join[R any](ctx context.Context, job *Job, options ...FlowOption) (results 
 		if err == nil && e.Failed == nil {
 			e.Through = reading.Through
 			o, needed := optionsOf(options), 0
-			if o.needsResults || promisesResult(reflect.TypeFor[R]()) {
+			if o.needsResults = o.needsResults || promisesResult(reflect.TypeFor[R]()); o.needsResults {
 				needed = len(gaps)
 			}
 			err = job.judgeAndSave(ctx, e, counts, labels-reading.Got, needed, o)
@@ -268,7 +268,7 @@ func Fold[T, R any](ctx context.Context, job *Job, name string, children iter.Se
 			counts.Live += uint64(e.Sent - sent)
 			needed := 0
 			// The counts cannot tell a skipped child from a skipped sibling, which is how a crawl avoids repeats.
-			if !o.siblings && promisesResult(reflect.TypeFor[R]()) {
+			if o.needsResults = promisesResult(reflect.TypeFor[R]()); o.needsResults && !o.siblings {
 				needed = e.Sent - e.Got
 			}
 			err = job.judgeAndSave(ctx, e, counts, e.Sent-e.Got, needed, o)
@@ -289,7 +289,7 @@ func (j *Job) FailedChildren() int { return j.flow.joined.failures() }
 // SkippedChildren returns how many children of the latest [Join], [Fold] or batch were skipped for their keys.
 func (j *Job) SkippedChildren() int { return j.flow.skipped }
 
-// MissingResults returns the positions at which the latest [Join] or batch has no result, because the child failed or was skipped.
+// MissingResults returns the positions at which the latest [Join] or batch has no result, because the child failed, was skipped, or returned none.
 func (j *Job) MissingResults() []int { return slices.Clone(j.flow.missing) }
 
 // pass makes this the latest join or fold.
@@ -412,22 +412,26 @@ func (j *Job) judgeChildren(e *entry, counts api.Children, missing, needed int, 
 	bad := max(e.Bad-j.flow.joined.Bad, 0)
 	e.Failed = new(max(missing, bad))
 	skipped := min(j.flow.newlySkipped(e), *e.Failed)
-	if e.Excused = skipped; !o.allowFailures {
-		e.Excused = min(skipped, max(*e.Failed-needed, 0))
+	excused, acked := skipped, max(missing-bad, 0)
+	if !o.allowFailures {
+		excused = min(skipped, max(*e.Failed-needed, 0))
+	}
+	if e.Excused = excused; !o.needsResults {
+		e.Excused += acked
 	}
 	if e.failures() > 0 && !o.allowFailures {
 		cure := ""
 		if counts.Removed > 0 {
 			cure = "; after a removal, retry from the start"
-		} else if skipped > e.Excused {
+		} else if skipped > excused {
 			cure = "; a child that is skipped for its key has no result: use AllowFailures, or spawn with NoResults"
 		}
 		return Reject(fmt.Errorf("%d%s: %d dead, %d removed, %d skipped; %d without a result%s%s",
-			e.failures(), joinFailed, counts.Dead, counts.Removed, counts.Skipped, max(missing-bad, 0), cure, describe(j.flow.firstFailure)))
+			e.failures(), joinFailed, counts.Dead, counts.Removed, counts.Skipped, acked, cure, describe(j.flow.firstFailure)))
 	}
-	if e.Excused > 0 {
+	if excused > 0 {
 		j.log(slog.LevelWarn, fmt.Sprintf("goes on without %d of its children, which were skipped for their deduplication keys: "+
-			"the jobs that hold those keys may not have ended", e.Excused))
+			"the jobs that hold those keys may not have ended", excused))
 	}
 	return nil
 }

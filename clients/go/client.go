@@ -25,8 +25,10 @@ type Client struct {
 	close  func()
 	// The spec of each task that its workers handle, by queue and name; and the names for which checkFit has warned.
 	handled, unfit sync.Map
-	// The MaxAge that its workers declare, by queue.
-	maxAges sync.Map
+	// The tasks whose failure handlers its workers have, by queue and name.
+	onFailure sync.Map
+	// By queue, the MaxAge that its workers declare, and their Policy if that has KeepKeys or KeyWindow.
+	maxAges, keyPolicies sync.Map
 }
 
 // NewClient checks the settings and their files. It connects at the first call.
@@ -158,5 +160,23 @@ func (c *Client) prepare(ctx context.Context, job *NewJob, inJob bool) error {
 	if err := job.complete(); err != nil {
 		return err
 	}
+	c.addRules(job)
 	return c.checkFit(given, *job, inJob || ctx.Value(jobKey{}) != nil)
+}
+
+// addRules gives a job what this program knows of its task and its queue. The queue learns that only when a worker starts.
+func (c *Client) addRules(job *NewJob) {
+	if job.Topic != "" {
+		return
+	}
+	if _, has := c.onFailure.Load([2]string{job.Queue, job.Task}); has {
+		job.OnFailure = true
+	}
+	if stored, has := c.keyPolicies.Load(job.Queue); has && job.KeepKey == nil && job.KeyWindow == nil {
+		policy := stored.(*api.Policy)
+		job.KeepKey, job.KeyWindow = unlessZero(value(policy.KeepKeys)), unlessZero(value(policy.KeyWindow))
+	}
+	if job.Key == "" {
+		job.KeepKey, job.KeyWindow = nil, nil
+	}
 }

@@ -36,6 +36,7 @@ func TestEachRefusalAtASendOrADefinitionHasItsCure(t *testing.T) {
 		"use ResultByKey":                   failure(squares.Result(s.ctx, s.client, 0)),
 		"use StatusByKey":                   failure(squares.Status(s.ctx, s.client, 0)),
 		"give one of them another Queue":    panicOf(func() { s.task("other", square, ftqueue.Topics("order.paid")) }),
+		"to its queue, with SetQueue":       panicOf(func() { s.task("kept", square, ftqueue.Topics("news"), ftqueue.KeepKeys(day)) }),
 		`task "square" already: give`:       panicOf(func() { s.task("square", square) }),
 		`schedule "daily" already: give`:    panicOf(func() { s.worker.Schedule("daily", "@daily", squares.With(number{})) }),
 		"use client.API.SetQueue":           panicOf(func() { s.worker.SetQueue(api.SetQueueRequest{Queue: s.queue, AsOverride: true}) }),

@@ -70,10 +70,10 @@ func TestTheRequestHasAllTasksAndTheServedQueues(t *testing.T) {
 	s := base.deploy()
 	s.configure(ftqueue.WorkerConfig{Queues: []string{s.queue}})
 	foreign := func(name string) ftqueue.Task[number] { return ftqueue.NewTask[number](name, ftqueue.Queue("other")) }
-	own := s.task("own", square, ftqueue.MaxAttempts(25))
+	own := s.task("own", square, ftqueue.MaxAttempts(25), ftqueue.Undoes(false))
 	own.OnFailure(s.worker, ignoreFailure)
 	s.task("events", square, ftqueue.Queue("audit"), ftqueue.Topics("order.*"))
-	foreign("mourned").OnFailure(s.worker, ignoreFailure)
+	foreign("mourned").Using(ftqueue.Undoes(true)).OnFailure(s.worker, ignoreFailure)
 	s.worker.Schedule("own", "@yearly", own.With(number{}))
 	s.worker.Schedule("sent", "@yearly", foreign("sent").With(number{}))
 	s.worker.Schedule("mourned", "@yearly", foreign("mourned").With(number{}))
@@ -81,8 +81,8 @@ func TestTheRequestHasAllTasksAndTheServedQueues(t *testing.T) {
 	slices.SortFunc(got.Tasks, func(a, b api.DeclaredTask) int { return strings.Compare(a.Name, b.Name) })
 	s.equal(got.Tasks, []api.DeclaredTask{
 		{Name: "events", Queue: "audit", HandlesEvents: true},
-		{Name: "mourned", Queue: "other", OnFailure: true, OnlySent: true},
-		{Name: "own", Queue: s.queue, OnFailure: true, MaxAttempts: 25},
+		{Name: "mourned", Queue: "other", OnFailure: true, OnlySent: true, Undoes: new(true)},
+		{Name: "own", Queue: s.queue, OnFailure: true, MaxAttempts: 25, Undoes: new(false)},
 		{Name: "sent", Queue: "other", OnlySent: true},
 	})
 	s.equal(got.Subscriptions, []api.Subscription{{Queue: "audit", Pattern: "order.*"}})
@@ -130,10 +130,22 @@ func TestDriftNamesEachDifferenceAndDeclareMendsIt(t *testing.T) {
 schedule 'two': it is missing in the cluster
 schedule 'one': the code no longer has it
 subscription '.two': it is missing in the cluster
-on_failure of the task 'other' differs`)
+on_failure of the task 'other' differs
+subscription '.one': the code does not have it`)
 		s.declares("[one .one] 4 0")
 		s.is(two.worker.Declare(s.ctx), nil)
 		s.declares("[two .one .two] 2 0")
+	})
+}
+
+func TestDriftSparesOnlyTheSchedulesThatWereSetByHand(t *testing.T) {
+	onBoth(t, func(s *site) {
+		one := s.release("one", limited)
+		s.is(one.worker.Declare(s.ctx), nil)
+		s.is(s.client.Schedule(s.ctx, "manual", "@yearly", s.task("square", square).With(number{})), nil)
+		s.equal(must(one.worker.Drift(s.ctx)), []string(nil))
+		must(s.client.API.Subscribe(s.ctx, api.SubscribeRequest{Subscription: &api.Subscription{Queue: s.queue, Pattern: s.queue + ".stray"}}))
+		s.equal(must(one.worker.Drift(s.ctx)), []string{fmt.Sprintf("queue '%s': subscription '%[1]s.stray': the code does not have it", s.queue)})
 	})
 }
 

@@ -1,8 +1,10 @@
 package ftqueue
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -26,14 +28,15 @@ func (w *Worker) Declare(ctx context.Context) error {
 
 // Drift returns one line for each difference between the worker's declarations and the cluster. It changes nothing.
 // It covers settings and their overrides, schedules, subscriptions, failure handlers, the attempts of tasks, and renamed or moved tasks.
-// What no deploy step would mend gets no line, except for an override. It needs the permission read on the worker's queues.
+// A schedule that was set by hand, as by [Client.Schedule], gets no line. It needs the permission read on the worker's queues.
 func (w *Worker) Drift(ctx context.Context) (lines []string, _ error) {
 	response, err := w.declareOnce(ctx, api.ModeCheck)
 	if err != nil {
 		return nil, err
 	}
 	for _, difference := range response.Differences {
-		if difference.Drift || difference.Kind == api.KindOverridden {
+		// Such schedules are data, and can be many. Only the text tells them from undeclared subscriptions.
+		if difference.Kind != api.KindUndeclared || !strings.HasSuffix(difference.Text, ": it was set by hand") {
 			lines = append(lines, difference.Text)
 		}
 	}
@@ -70,6 +73,12 @@ func levelOf(notice api.Notice) slog.Level {
 // declarations returns the worker's request of Declare.
 func (w *Worker) declarations(mode api.Mode) (api.DeclareRequest, error) {
 	request := api.DeclareRequest{App: w.client.config.App, Language: "go", Mode: mode, Tasks: w.declaredTasks(), Serves: w.served()}
+	for name, h := range w.handlers {
+		// Nobody would run the handlers of its jobs, which would hold their keys and their parents.
+		if h.defaults.OnFailure && w.handlers[name+handlerSuffix] == nil {
+			return request, fmt.Errorf("ftqueue: the task %q has the option HasFailureHandler: call its OnFailure for this worker", name)
+		}
+	}
 	// Such a worker stores nothing, so it needs no name for its schedules and topics.
 	if mode == api.ModeWatch {
 		return request, nil
@@ -99,14 +108,16 @@ func (w *Worker) declaredTasks() []api.DeclaredTask {
 		if h.isOnFailure {
 			name = strings.TrimSuffix(name, handlerSuffix)
 			if w.handlers[name] == nil {
-				tasks[name] = api.DeclaredTask{Name: name, Queue: h.defaults.Queue, OnFailure: true, OnlySent: true}
+				tasks[name] = api.DeclaredTask{Name: name, Queue: h.defaults.Queue, OnFailure: true, OnlySent: true, Undoes: h.undoes}
 			}
 			continue
 		}
+		onFailure := value(w.handlers[name+handlerSuffix])
 		tasks[name] = api.DeclaredTask{
 			Name:          name,
 			Queue:         h.defaults.Queue,
-			OnFailure:     value(w.handlers[name+handlerSuffix]).isOnFailure,
+			OnFailure:     onFailure.isOnFailure,
+			Undoes:        cmp.Or(onFailure.undoes, h.undoes),
 			MaxAttempts:   h.maxAttempts,
 			HandlesEvents: len(h.topics) > 0,
 		}

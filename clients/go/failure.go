@@ -3,17 +3,28 @@ package ftqueue
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"ftqueue/api"
 )
 
 const handlerSuffix, longestHandled = ".on_failure", 89
 
+// Undoes says whether the task's failure handler undoes the saved steps and the children of its job, as a refund does.
+// Once that handler has begun, a retry starts such a job again if this is true, and resumes it if this is false.
+// Without it, the job stays dead until an operator chooses: see [Client.ResumeFlow] and [Client.RestartFlow].
+func Undoes(undoes bool) TaskOption { return taskOption(func(s *spec) { s.undoes = &undoes }) }
+
+// HasFailureHandler tells a program that only sends the task that its workers call [Task.OnFailure].
+// A job then gets the handler also if it dies before the first worker has started. A worker that has the task without its handler does not start.
+func HasFailureHandler() TaskOption { return taskOption(func(s *spec) { s.defaults.OnFailure = true }) }
+
 // A Failure is the death of a job whose arguments have the type A.
 type Failure[A any] struct {
-	// The dead job's ID, Queue, Task and Key, the Cause, its last Error and its Attempts.
+	// The dead job's ID, Queue, Task and Key, the Cause, its last Error and its Attempts. [SavedStep] reads its Checkpoint.
 	api.Failure
 	// Args are those of the dead job; for a batch, those of its last task.
 	Args A
@@ -21,11 +32,30 @@ type Failure[A any] struct {
 	ArgsError error
 }
 
+// SavedStep returns the value of the dead job's [Step] with this name, and whether the job has saved that step.
+// A step that is not saved can still have had its effect: it can have failed, or its worker can have died before the save.
+// It fails if the value is no T, or if the checkpoint has another format.
+func SavedStep[T, A any](failure Failure[A], name string) (result T, isSaved bool, err error) {
+	var saved checkpoint
+	if encoded := value(failure.Checkpoint); len(encoded) > 0 && (json.Unmarshal(encoded, &saved) != nil || saved.Flow != 1) {
+		return result, false, fmt.Errorf("cannot read the step %q: the checkpoint has another format", name)
+	}
+	for _, e := range slices.Concat(saved.Log, saved.Kept) {
+		if e.Call == "step" && e.Name == name {
+			if err := unmarshal(e.Value, &result); err != nil {
+				return *new(T), true, fmt.Errorf("the saved value of the step %q does not fit: %w", name, err)
+			}
+			return result, true, nil
+		}
+	}
+	return result, false, nil
+}
+
 // OnFailure gives the worker the task's failure handler. Call it before the worker runs, for each worker that has the task.
 // It panics if the task has a handler already, a name of more than 89 bytes, or [Topics]: events name no task, so they fire no handler.
 //
-// The cluster adds one job of the task NAME.on_failure for each death, also by a crash, a cancel or an expiry.
-// That job has default retries and the task's time limit, and can use steps and follow-ups.
+// The cluster adds one job of the task NAME.on_failure for each death, also by a crash, a cancel or an expiry. The handlers of children run first.
+// That job has default retries and the task's time limit, and can use steps and follow-ups. See also [Undoes] and [HasFailureHandler].
 // No worker turns a handler off: [Worker.Declare] and ftqueue set --no-on-failure do.
 func (t Task[A]) OnFailure(worker *Worker, function func(context.Context, *Job, Failure[A]) error) {
 	if len(t.Name()) > longestHandled {
@@ -36,7 +66,7 @@ func (t Task[A]) OnFailure(worker *Worker, function func(context.Context, *Job, 
 		panic(fmt.Sprintf("ftqueue: the OnFailure of the task %q would not run for its events: %s", t.Name(), cure))
 	}
 	h := &handler{spec: spec{defaults: NewJob{Task: t.Name() + handlerSuffix, Queue: t.spec.defaults.Queue}}, place: placeOf(function), isOnFailure: true}
-	h.timeLimit = t.spec.timeLimit
+	h.timeLimit, h.undoes = t.spec.timeLimit, t.spec.undoes
 	h.run = func(ctx context.Context, job *Job) (any, error) {
 		if job.Failure == nil {
 			return nil, Reject(errors.New("no job has died: only the cluster can start a failure handler"))
@@ -46,6 +76,9 @@ func (t Task[A]) OnFailure(worker *Worker, function func(context.Context, *Job, 
 		return nil, function(ctx, job, failure)
 	}
 	worker.register(h)
+	for _, queue := range append([]string{h.defaults.Queue}, worker.config.Queues...) {
+		worker.client.onFailure.Store([2]string{queue, t.Name()}, true)
+	}
 }
 
 func argsOfDead[A any](job *Job) (none A, err error) {

@@ -65,7 +65,7 @@ type entry struct {
 	Until time.Time `json:"until,omitzero"`
 }
 
-// failures leaves out the skipped children that were excused. Failed includes them, because any further gap is a lost result.
+// failures leaves out the children without a result that were excused. Failed includes them, because any further gap is a lost result.
 func (e *entry) failures() int { return value(e.Failed) - e.Excused }
 
 // flow is one run's way through the checkpoint. Only the call that has set busy uses the fields below it.

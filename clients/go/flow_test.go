@@ -103,6 +103,10 @@ func TestFlowKeepsTheResultsThatShareACommitWithARemovedChild(t *testing.T) {
 	}, keep)
 	id := s.send(parent, 4)
 	s.drain()
+	// The worker has confirmed the stop of the removed child, so its parent has not waited for that.
+	if state := must(parent.Status(s.ctx, s.client, id)).State; state != "done" {
+		t.Fatal("the parent is", state)
+	}
 	s.equal(must(parent.Result(s.ctx, s.client, id)), 0+1+3)
 }
 

@@ -135,7 +135,7 @@ func Priority(priority int32) Option { return func(j *NewJob) { j.Priority = pri
 // Group names a group, such as a customer. Groups take turns, and by default each runs one job at a time, in order.
 func Group(group string) Option { return func(j *NewJob) { j.Group = group } }
 
-// Key skips the job if one with this deduplication key waits in the queue.
+// Key skips the job if one with this deduplication key waits in the queue. Jobs with one key run one after the other.
 // Each task and each topic has its own keys, unless it has a [KeyScope].
 // It is plain text. A send is refused if its key or group names an argument in braces, as a template would.
 func Key(key string) Option { return func(j *NewJob) { j.Key = key } }

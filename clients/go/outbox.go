@@ -139,6 +139,8 @@ func (j *NewJob) mistake() string {
 		return "it cannot be due in more than 366 days"
 	case j.TTL != nil && (*j.TTL < time.Millisecond || *j.TTL > longestDelay):
 		return "its TTL must be 1 ms to 366 days"
+	case min(value(j.KeepKey), value(j.KeyWindow)) < 0 || max(value(j.KeepKey), value(j.KeyWindow)) > longestDelay:
+		return "its KeepKeys and KeyWindow must be 0 to 366 days"
 	case j.Replace && j.Key == "":
 		return "Replace needs a Key"
 	}

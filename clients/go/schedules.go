@@ -48,6 +48,8 @@ func (c *Client) newSchedule(name, cron string, job NewJob) (api.Schedule, error
 	if err := c.checkUse(job); err != nil {
 		return api.Schedule{}, err
 	}
+	// Only a job that is sent can carry these.
+	job.KeepKey, job.KeyWindow, job.OnFailure = nil, nil, false
 	if err := job.complete(); err != nil {
 		return api.Schedule{}, err
 	}

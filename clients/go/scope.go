@@ -3,8 +3,6 @@ package ftqueue
 import (
 	"cmp"
 	"slices"
-
-	"ftqueue/api"
 )
 
 // KeyScope lets tasks share their deduplication keys: give each of them the same scope. By default, each task and each topic has its own.
@@ -33,13 +31,4 @@ func (r JobRef) scope() string {
 		return ""
 	}
 	return shortened(r.Scope)
-}
-
-// inScope is true in each scope for a job that was stored without one.
-func inScope(item api.Item, scope string) bool {
-	return scope == "" || item.KeyScope == "" || item.KeyScope == scope
-}
-
-func within(scope string) func(api.Item) bool {
-	return func(item api.Item) bool { return inScope(item, scope) }
 }

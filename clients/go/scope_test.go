@@ -1,6 +1,7 @@
 package ftqueue_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -93,11 +94,23 @@ func TestASubscriberChangesOnlyItsOwnJobs(t *testing.T) {
 		publish("7", 3)
 		must(amount.Send(s.ctx, s.client, job, 1))
 		s.send(index, 1, seven)
-		s.equal(failure(amount.Send(s.ctx, s.client, job, 1)) != nil, true)
 		s.equal([]uint64{must(s.client.CancelFlow(s.ctx, job)).Jobs, must(s.client.RetryFlow(s.ctx, job)).Jobs}, []uint64{2, 1})
 		s.equal([]any{must(s.client.Cancel(s.ctx, job)), s.job(billed).State}, []any{true, api.StateReady})
 		must(s.client.Cancel(s.ctx, bill.ByID(s.send(bill, 1, ftqueue.Key("8")))))
 		s.is(failure(s.client.RetryFlow(s.ctx, index.ByKey("8"))), ftqueue.ErrNotFound)
+	})
+}
+
+func TestASignalOfASubscriberGoesToItsOldestLiveJob(t *testing.T) {
+	withPatterns(t, func(s *site, pattern string) {
+		index, bill, publish := s.subscriber(pattern)
+		first := s.send(bill, 1, seven)
+		publish("7", 3)
+		s.send(index, 1, seven)
+		must(amount.Send(s.ctx, s.client, index.ByKey("7"), 1))
+		must(amount.Send(s.ctx, s.client, index.ByKey("7"), 1, ftqueue.IdempotencyKey(s.queue)))
+		signals := func(id uint64) int { return len(cmp.Or(s.job(id).Saved, &api.Saved{}).Signals) }
+		s.equal([]int{signals(first), signals(first + 1), signals(first + 2)}, []int{0, 2, 0})
 	})
 }
 
@@ -129,10 +142,7 @@ func TestASubscriberReadsOnlyItsOwnJobs(t *testing.T) {
 			s.drain()
 		}
 		s.equal(must(index.ResultByKey(s.ctx, s.client, "8")), 9)
-		// The fake cannot move a dead letter back.
-		if strings.HasSuffix(s.Name(), "cluster") {
-			s.equal(must(s.client.RetryFlow(s.ctx, index.ByKey("7"))).Jobs, uint64(1))
-		}
+		s.equal(must(s.client.RetryFlow(s.ctx, index.ByKey("7"))).Jobs, uint64(1))
 	})
 }
 
@@ -211,11 +221,10 @@ func TestACancelReachesFailedJobsAndDeadLetters(t *testing.T) {
 				after(s.send(charge, -1, seven))
 				s.is(s.client.Publish(s.ctx, s.queue+".paid", number{-1}, seven), nil)
 				after(s.send(refund, -1, seven))
-				after(s.send(refund, 1, seven))
 				s.send(charge, 1, seven)
 				s.equal([]bool{cancel(first), cancel(first), cancel(charge.ByKey("7")), cancel(charge.ByKey("7"))}, []bool{true, false, true, false})
-				s.equal(must(s.client.Cancel(s.ctx, refund.ByKey("7"))), false)
-				s.is(failure(s.client.CancelFlow(s.ctx, refund.ByKey("7"))), ftqueue.ErrNotFound)
+				s.equal(must(s.client.Cancel(s.ctx, refund.ByKey("8"))), false)
+				s.is(failure(s.client.CancelFlow(s.ctx, refund.ByKey("8"))), ftqueue.ErrNotFound)
 				left := must(s.client.API.FindItems(s.ctx, api.FindItemsRequest{Queue: place, Filter: &api.ItemFilter{Cause: api.CauseFailed}})).Items
 				s.equal([]any{len(left), left[0].Task}, []any{1, "refund"})
 			})
@@ -223,31 +232,21 @@ func TestACancelReachesFailedJobsAndDeadLetters(t *testing.T) {
 	}
 }
 
-func TestACancelNeedsNoPermissionForTheDeadLetterQueue(t *testing.T) {
+func TestASubscriberCancelsWithoutAPermissionForTheDeadLetterQueue(t *testing.T) {
 	base, fake := onFake(t)
-	s, letters := base.deploy(), base.queue+".dead"
-	s.worker.SetQueue(api.SetQueueRequest{Queue: s.queue, Policy: &api.Policy{DeadQueue: &letters}})
-	squares := s.task("square", square)
-	id := s.send(squares, -1, seven)
-	s.drain()
-	for _, method := range []string{"FindItems", "GetItem", "ChangeItems"} {
-		calls, denied := 0, 0
-		fake.intercept(func(request any) error {
-			if calls++; strings.Contains(fmt.Sprintf("%T", request), method) && strings.Contains(fmt.Sprint(request), letters) {
-				denied++
-				return &ftqueue.Error{Code: "permission_denied"}
-			}
-			return nil
-		})
-		live := squares.ByID(s.send(squares, 1))
-		calls = 0
-		must(s.client.Cancel(s.ctx, live))
-		s.equal(calls, 1)
-		s.send(squares, 1, seven)
-		s.equal(must(s.client.CancelFlow(s.ctx, squares.ByKey("7"))).Jobs, uint64(1))
-		s.equal(denied > 0, true)
-	}
-	s.is(failure(s.client.CancelFlow(s.ctx, squares.ByID(id))), ftqueue.ErrNotFound)
+	s := base.deploy()
+	index, _, publish := s.subscriber("*")
+	publish("7", 3)
+	denied := 0
+	fake.intercept(func(request any) error {
+		if strings.Contains(fmt.Sprint(request), s.queue+".dead") {
+			denied++
+			return &ftqueue.Error{Code: "permission_denied"}
+		}
+		return nil
+	})
+	billed := s.send(s.task("other", square), 1, seven)
+	s.equal([]any{must(s.client.CancelFlow(s.ctx, index.ByKey("7"))).Jobs, denied > 0, s.job(billed).State}, []any{uint64(1), true, api.StateReady})
 }
 
 func TestADeadJobIsOutdatedOnceALaterOneWithItsKeyHasSucceeded(t *testing.T) {
@@ -265,7 +264,7 @@ func TestADeadJobIsOutdatedOnceALaterOneWithItsKeyHasSucceeded(t *testing.T) {
 					return must(squares.StatusByKey(s.ctx, s.client, "7")).State
 				}
 				s.equal([]string{after(-1), after(-2), after(3)}, []string{"dead", "dead", "gone"})
-				s.is(failure(s.client.RetryFlow(s.ctx, squares.ByKey("7"))), ftqueue.ErrNotFound)
+				s.isLeftDead(failure(s.client.RetryFlow(s.ctx, squares.ByKey("7"))), api.ReasonOutdated)
 				s.equal(after(-4), "dead")
 			})
 		})
@@ -372,10 +371,10 @@ func TestEachResultStaysForItsOwnTasksTime(t *testing.T) {
 
 // twins is a flow with two joins. Each has one child that is skipped for its key. It returns their counts of failures as digits.
 func (s *site) twins() task {
-	child := s.task("square", square, ftqueue.Key("same"))
+	child := s.task("square", square, ftqueue.KeepKeys(time.Hour))
 	return s.task("parent", func(ctx context.Context, job *ftqueue.Job, _ int) (failed int, err error) {
 		for _, name := range []string{"first", "second"} {
-			if err := ftqueue.Spawn(ctx, job, name, child.Each([]number{{2}, {3}})); err != nil {
+			if err := ftqueue.Spawn(ctx, job, name, child.Each([]number{{2}, {3}}, ftqueue.Key(name))); err != nil {
 				return 0, err
 			}
 			results, err := ftqueue.Join[any](ctx, job)
@@ -413,7 +412,7 @@ func TestASkippedChildIsNoFailure(t *testing.T) {
 func TestASkippedChildFailsOnlyIfItsResultIsExpected(t *testing.T) {
 	onBoth(t, func(s *site) {
 		s = s.deploy()
-		child, add := s.task("square", square), func(sum, n int) int { return sum + n }
+		child, add := s.task("square", square, ftqueue.KeepKeys(time.Hour)), func(sum, n int) int { return sum + n }
 		twice := func(key string) iter.Seq[ftqueue.NewJob] { return child.Using(ftqueue.Key(key)).Each(numbers(2)) }
 		flow := func(name string, function func(context.Context, *ftqueue.Job) error) uint64 {
 			return s.send(s.task(name, func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) { return 0, function(ctx, job) }), 0)

@@ -34,6 +34,9 @@ func (w *Worker) SetQueue(request api.SetQueueRequest) {
 		MaxAttempts:   cmp.Or(later.MaxAttempts, earlier.MaxAttempts),
 		Policy:        mergePolicies(value(earlier.Policy), value(later.Policy)),
 	}
+	if policy := w.settings[r.Queue].Policy; policy.KeepKeys != nil || policy.KeyWindow != nil {
+		w.client.keyPolicies.Store(r.Queue, policy)
+	}
 }
 
 func mergePolicies(earlier, later api.Policy) *api.Policy {

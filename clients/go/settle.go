@@ -17,11 +17,7 @@ func (w *Worker) settle(ctx context.Context, job *Job, err error) {
 	job.saver.end()
 	if cause := context.Cause(ctx); errors.Is(cause, ErrCancelled) || errors.Is(cause, ErrLeaseLost) {
 		job.log(slog.LevelWarn, cause.Error())
-		// The group and the failure handler of a cancelled job wait for this, but only for some seconds.
-		confirms := errors.Is(cause, ErrCancelled)
-		if w.update(func() { confirms = confirms && job.hasReturned }); confirms {
-			_, _ = w.client.API.Release(w.reporting, api.ReleaseRequest{Leases: []uint64{job.Lease}})
-		}
+		w.confirmStop(job)
 		return
 	}
 	wait, waits := errors.AsType[waiting](err)
@@ -40,6 +36,9 @@ func (w *Worker) settle(ctx context.Context, job *Job, err error) {
 		}
 		if errors.Is(err, ErrLeaseLost) || (err != nil && w.reporting.Err() != nil) {
 			job.log(slog.LevelWarn, "ended, but the cluster has not confirmed that: it may run again", "error", err)
+			if errors.Is(err, ErrLeaseLost) {
+				w.confirmStop(job)
+			}
 			return
 		}
 	}
@@ -50,6 +49,15 @@ func (w *Worker) settle(ctx context.Context, job *Job, err error) {
 		if !release.Untried {
 			w.tracebacks.add(job.Queue, job.Lease, tracebackOf(err, job.handler.place))
 		}
+	}
+}
+
+// confirmStop settles a cancelled job, for which its parent, its key and its failure handler would otherwise wait 10 s.
+// A refused Save or Commit does not say whether a cancel has ended the lease, and the release of any other lost one does nothing.
+func (w *Worker) confirmStop(job *Job) {
+	var hasReturned bool
+	if w.update(func() { hasReturned = job.hasReturned }); hasReturned {
+		_, _ = w.client.API.Release(w.reporting, api.ReleaseRequest{Leases: []uint64{job.Lease}})
 	}
 }
 

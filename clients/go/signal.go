@@ -33,9 +33,10 @@ func NewSignal[T any](name string) Signal[T] { return Signal[T]{name} }
 
 // Send gives a value to one job, and reports whether that has ended its wait. Otherwise the job keeps it for a later wait.
 // The value can have 16 KiB as JSON. The only option is [IdempotencyKey].
+// By key, it goes to the oldest live job. A job that has failed takes it too, and keeps it for a retry that resumes.
 //
 // It fails with [ErrNotFound] if there is no such job, and with [ErrFull] if the job has too many unread signals.
-// Other reasons are JOB_DEAD and KEY_AMBIGUOUS.
+// Any other dead job refuses it with the reason JOB_DEAD.
 func (s Signal[T]) Send(ctx context.Context, client *Client, job JobRef, value T, options ...Option) (endedWait bool, err error) {
 	given := NewJob{}.with(nil, options)
 	if !reflect.DeepEqual(given, NewJob{once: given.once}) {
@@ -44,19 +45,14 @@ func (s Signal[T]) Send(ctx context.Context, client *Client, job JobRef, value T
 	if len(given.once) > 64 {
 		given.once = fmt.Sprintf("%x", sha256.Sum256([]byte(given.once)))
 	}
-	request := api.SendSignalRequest{Queue: job.Queue, Name: s.name, OneTimeName: cmp.Or(given.once, rand.Text())}
+	request := api.SendSignalRequest{Queue: job.Queue, Task: job.Task, Name: s.name, OneTimeName: cmp.Or(given.once, rand.Text())}
 	if request.Body, err = marshalValue(value); err != nil {
 		return false, invalid("cannot encode the signal %q: %v", s.name, err)
 	}
 	if request.ID, request.Key, err = job.target(); err != nil {
 		return false, err
 	}
-	var scopes []string
-	if subscriber := client.subscriberOf(ctx, job); subscriber != nil && given.once != "" {
-		scopes, err = subscriber.toRepeat()
-	} else {
-		scopes, err = client.scopesToChange(ctx, job, true)
-	}
+	scopes, err := client.scopesOf(ctx, job, func(s *subscriber) ([]string, error) { return s.toSignal(given.once != "") })
 	if err != nil {
 		return false, err
 	}

@@ -1,6 +1,7 @@
 package ftqueue
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -12,98 +13,96 @@ import (
 // A subscriber chooses the scopes of calls by key for a task with topics. A call takes one scope, but each event has its
 // topic's. An empty scope would reach the jobs of all other tasks too.
 type subscriber struct {
-	finder
+	spec
+	ctx      context.Context
+	client   *Client
 	key, own string
 }
 
-// subscriberOf is nil if one scope is enough.
-func (c *Client) subscriberOf(ctx context.Context, job JobRef) *subscriber {
+// scopesOf calls choose only if one scope is not enough.
+func (c *Client) scopesOf(ctx context.Context, job JobRef, choose func(*subscriber) ([]string, error)) ([]string, error) {
 	if job.scope() == "" || len(job.Topics) == 0 {
-		return nil
+		return []string{job.scope()}, nil
 	}
-	f := finder{ctx: ctx, client: c, spec: spec{defaults: NewJob{Queue: job.Queue}, topics: job.Topics}}
-	return &subscriber{f, shortened(job.Key), job.scope()}
-}
-
-func (s *subscriber) sees(job api.Item) bool {
-	return inScope(job, s.own) || job.Topic != "" && s.matches(job.Topic)
-}
-
-func (s *subscriber) scopeOf(job api.Item) string {
-	if job.KeyScope == "" {
-		return s.own
-	}
-	return job.KeyScope
-}
-
-func isPattern(topic string) bool { return strings.HasSuffix(topic, "*") }
-
-func (s *subscriber) known() []string {
-	return append(slices.DeleteFunc(slices.Clone(s.topics), isPattern), s.own)
-}
-
-// unlessDenied is for changes, which need no permission read. But only the jobs can tell which topics a pattern has matched.
-func (s *subscriber) unlessDenied(scopes ...string) ([]string, error) {
+	scopes, err := choose(&subscriber{spec{defaults: NewJob{Queue: job.Queue}, topics: job.Topics}, ctx, c, shortened(job.Key), job.scope()})
+	// A change needs no permission read. But only the jobs can tell which topics a pattern has matched.
 	switch {
-	case !errors.Is(s.err, ErrDenied):
-		return scopes, s.err
-	case slices.ContainsFunc(s.topics, isPattern):
+	case !errors.Is(err, ErrDenied):
+		return scopes, err
+	case slices.ContainsFunc(job.Topics, func(topic string) bool { return strings.HasSuffix(topic, "*") }):
 		return []string{""}, nil
 	}
-	return s.known(), nil
+	return append(slices.Clone(job.Topics), job.scope()), nil
 }
 
-// toChange returns the scopes of its jobs. With oneJob, it returns only that of the job that is not dead.
-func (s *subscriber) toChange(oneJob bool) ([]string, error) {
-	jobs := where(s.all(), s.sees)
-	if live := where(jobs, func(job api.Item) bool { return job.State != api.StateDead }); oneJob && len(live) > 0 {
-		if jobs = live; len(live) > 1 {
-			// The cluster then refuses the call as ambiguous.
-			return s.unlessDenied("")
-		}
-	}
-	if len(jobs) == 0 {
-		return s.unlessDenied(s.own)
-	}
-	var scopes []string
-	for _, job := range jobs {
-		if scope := s.scopeOf(job); !slices.Contains(scopes, scope) {
+// sees is true in each scope for a job that was stored without one.
+func (s *subscriber) sees(job api.Item) bool {
+	return job.KeyScope == "" || job.KeyScope == s.own || job.Topic != "" && s.matches(job.Topic)
+}
+
+// among returns the scopes of its jobs among these, in their order.
+func (s *subscriber) among(jobs []api.Item) (scopes []string) {
+	for _, job := range where(jobs, s.sees) {
+		if scope := cmp.Or(job.KeyScope, s.own); !slices.Contains(scopes, scope) {
 			scopes = append(scopes, scope)
 		}
 	}
-	return s.unlessDenied(scopes...)
+	if scopes == nil {
+		return []string{s.own}
+	}
+	return scopes
 }
 
-// toRepeat is for a signal with an idempotency key, which counts only within a scope. So it names none, unless the signal
-// could only go astray.
-func (s *subscriber) toRepeat() ([]string, error) {
-	live := where(s.all(), func(job api.Item) bool { return job.State != api.StateDead })
-	switch {
-	case s.err != nil && !errors.Is(s.err, ErrDenied):
-		return nil, s.err
-	case len(live) > 0 && !slices.ContainsFunc(live, s.sees):
-		return []string{s.own}, nil
+func (s *subscriber) toCancel() ([]string, error) {
+	jobs, err := s.all()
+	return s.among(jobs), err
+}
+
+// toSignal puts the scopes into the order in which the cluster chooses a job: the oldest live one, or else the newest dead one.
+// An idempotency key counts only within a scope. So a signal with one names no scope, unless it could then reach another task.
+func (s *subscriber) toSignal(canRepeat bool) ([]string, error) {
+	jobs, err := s.all()
+	isLive := func(job api.Item) bool { return job.State != api.StateDead && job.Queue == s.defaults.Queue }
+	live, dead := where(jobs, isLive), slices.DeleteFunc(jobs, isLive)
+	slices.Reverse(dead)
+	if canRepeat && ((len(live) > 0 && s.sees(live[0])) || (len(live) == 0 && len(where(dead, s.sees)) == len(dead))) {
+		return []string{""}, err
 	}
-	return []string{""}, nil
+	return s.among(append(live, dead...)), err
 }
 
 // toRetry returns the scope of its newest job, also if only a dead letter is left.
 func (s *subscriber) toRetry() ([]string, error) {
-	var found *api.GetJobResponse
 	// Its scope stands for its task. Without a task, another's result would count if its name fits a pattern.
-	found, s.err = s.client.API.GetJob(s.ctx, api.GetJobRequest{Queue: s.defaults.Queue, Key: s.key, Task: s.own, Topics: s.topics})
-	return s.unlessDenied(s.scopeOf(value(value(found).Item)))
+	found, err := s.client.API.GetJob(s.ctx, api.GetJobRequest{Queue: s.defaults.Queue, Key: s.key, Task: s.own, Topics: s.topics})
+	return []string{cmp.Or(value(value(found).Item).KeyScope, s.own)}, err
 }
 
-// all returns the newest first.
-func (s *subscriber) all() (items []api.Item) {
-	request := api.FindItemsRequest{Queue: s.defaults.Queue, Filter: &api.ItemFilter{Key: s.key}}
-	for more := s.err == nil; more; more = request.PageToken != "" {
-		page, err := s.client.API.FindItems(s.ctx, request)
-		items, request.PageToken, s.err = append(items, value(page).Items...), value(page).NextPageToken, unless(err, ErrNotFound)
+// all returns the dead letters with the key that the caller can read, and then the jobs. Each part has the oldest first.
+func (s *subscriber) all() ([]api.Item, error) {
+	home := s.defaults.Queue
+	jobs, err := s.find(home, api.ItemFilter{Key: s.key})
+	// A dead-letter queue can have one too.
+	for queue, depth := home, 0; err == nil && depth < 4; depth++ {
+		var settings *api.GetQueueResponse
+		var letters []api.Item
+		settings, err = s.client.API.GetQueue(s.ctx, api.GetQueueRequest{Queue: queue})
+		if queue = value(value(value(settings).Queue.Policy).DeadQueue); queue == "" {
+			return jobs, unless(err, ErrNotFound, ErrDenied)
+		}
+		letters, err = s.find(queue, api.ItemFilter{Key: s.key, SourceQueue: &home})
+		jobs, err = append(letters, jobs...), unless(err, ErrDenied)
 	}
-	slices.Reverse(items)
-	return items
+	return jobs, err
+}
+
+func (s *subscriber) find(queue string, filter api.ItemFilter) (items []api.Item, _ error) {
+	for request := (api.FindItemsRequest{Queue: queue, Filter: &filter}); ; {
+		page, err := s.client.API.FindItems(s.ctx, request)
+		if items, request.PageToken = append(items, value(page).Items...), value(page).NextPageToken; request.PageToken == "" {
+			return items, unless(err, ErrNotFound)
+		}
+	}
 }
 
 // inScopes makes the call in each scope that has a job for it, or only in the first. It fails if none has.

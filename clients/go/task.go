@@ -2,6 +2,7 @@ package ftqueue
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -25,6 +26,7 @@ type spec struct {
 	timeLimit, keepResult time.Duration
 	maxAttempts           uint32
 	topics, batchQueues   []string
+	undoes                *bool
 }
 
 // A TaskOption is a setting of a task. Each [Option] is one too.
@@ -48,6 +50,25 @@ func MaxAttempts(attempts uint32) TaskOption {
 // KeepResult stores each return value for this time: 1 s to 366 days. See [ResultTask.Result].
 func KeepResult(duration time.Duration) TaskOption {
 	return taskOption(func(s *spec) { s.keepResult = duration })
+}
+
+// KeepKeys also takes a job's [Key] while the job runs, and for this long after it has succeeded: up to 366 days.
+// Each job carries it, so it holds before any worker has started. A queue's own KeepKeys or KeyWindow wins over it.
+func KeepKeys(duration time.Duration) TaskOption {
+	return taskOption(func(s *spec) { s.defaults.KeepKey = unlessZero(duration) })
+}
+
+// KeyWindow takes a job's [Key] for this long after its send, whatever becomes of the job: up to 366 days.
+// It wins over [KeepKeys], and is otherwise like that.
+func KeyWindow(duration time.Duration) TaskOption {
+	return taskOption(func(s *spec) { s.defaults.KeyWindow = unlessZero(duration) })
+}
+
+func unlessZero(duration time.Duration) *time.Duration {
+	if duration == 0 {
+		return nil
+	}
+	return &duration
 }
 
 // Topics lets the task handle events. A pattern is a topic, or a prefix and "*". A worker subscribes when it starts.
@@ -118,6 +139,7 @@ func (t Task[A]) SendMany(ctx context.Context, client *Client, args []A, options
 // Handle gives the worker the task's function. Call it before the worker runs.
 // It panics if the worker has this task already, or another one for the same topic and queue.
 // It also panics for a task with [Topics] and a [Key], a [Group] or [Replace]: only the publisher can give those to an event.
+// The same goes for [KeepKeys] and [KeyWindow], which an event gets only from its queue.
 func (t Task[A]) Handle(worker *Worker, function func(context.Context, *Job, A) error) {
 	t.handle(worker, function, func(ctx context.Context, job *Job, args A) (any, error) { return nil, function(ctx, job, args) })
 }
@@ -176,6 +198,9 @@ func (w *Worker) register(h *handler) {
 	}
 	if len(h.topics) > 0 && (h.defaults.Key != "" || h.defaults.Group != "" || h.defaults.Replace) {
 		panic(fmt.Sprintf("ftqueue: the Key, Group and Replace of the task %q would not hold for its events: give them to Publish, or to each Send", h.defaults.Task))
+	}
+	if len(h.topics) > 0 && cmp.Or(h.defaults.KeepKey, h.defaults.KeyWindow) != nil {
+		panic(fmt.Sprintf("ftqueue: the KeepKeys and KeyWindow of the task %q would not hold for its events: give them to its queue, with SetQueue", h.defaults.Task))
 	}
 	w.handlers[h.defaults.Task] = h
 }
