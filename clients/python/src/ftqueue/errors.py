@@ -13,6 +13,7 @@ class Error(Exception):
         code: The name of the gRPC code, such as `NOT_FOUND`.
         reason: The replica's reason, such as `QUEUE_NOT_FOUND`. The client's own reasons are `NOT_CONNECTED`,
             `CONNECTION_LOST`, `NO_ANSWER`, `NOT_SENT`, `CLOSED`, `REPLICA_TOO_OLD` and `CONNECT_DISABLED`.
+            `Task.retry` adds `KEY_USED` and `LEFT_DEAD`.
         outcome: What became of the request, over all its tries. `executed` means that this error is its answer, and
             it changed nothing. Only `unknown` means that it may have changed something.
         metadata: The replica's details, such as `limit`.

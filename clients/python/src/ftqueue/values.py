@@ -3,7 +3,8 @@
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
 from datetime import datetime, timedelta
-from typing import Literal, NamedTuple, Self, TypedDict, TypeVar
+from types import MappingProxyType
+from typing import Any, Literal, NamedTuple, Self, TypedDict, TypeVar
 
 Seconds = float | timedelta
 State = Literal["ready", "leased", "delayed", "dead"]
@@ -44,6 +45,9 @@ class NewItem:
             the topic, or else the header `task`. A job with none of these shares its key with all scopes.
         max_age: It is removed this long after its push, unless a worker has it: 1 s to 366 days. Not together with
             `ttl`.
+        keep_key: Its task's `keep_keys`. It counts only in a queue that has neither that setting nor `key_window`.
+        key_window: Likewise its task's `key_window`.
+        on_failure: Its task has a failure handler. It then gets one, even if no worker has declared that yet.
     """
 
     body: bytes | str
@@ -58,6 +62,9 @@ class NewItem:
     ttl: Seconds | None = None
     key_scope: str = ""
     max_age: Seconds | None = None
+    keep_key: Seconds | None = None
+    key_window: Seconds | None = None
+    on_failure: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -95,9 +102,9 @@ class Children:
     """All children that a job has started. Each counts in exactly one field.
 
     Attributes:
-        live: They are ready, leased or delayed.
+        live: They are ready, leased or delayed, or dead and not settled yet.
         removed: They were removed without an ack, for example by a purge.
-        skipped: Their keys were taken, or later jobs have replaced them.
+        skipped: Their keys were kept.
     """
 
     live: int = 0
@@ -146,8 +153,22 @@ class SignalWait:
     end_time: datetime | None
 
 
+class _HasSteps:
+    """They are no field, so that a handler can still turn its `Failure` into JSON, or pass it to another task."""
+
+    __slots__ = ("_steps",)
+
+    @property
+    def steps(self) -> Mapping[str, Any]:
+        """In a failure handler, the values of the dead job's finished steps, by name. Elsewhere it is empty.
+
+        A value is plain JSON if this worker has not imported its class, or the task had no handler when it was saved.
+        """
+        return MappingProxyType(getattr(self, "_steps", {}))
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Failure:
+class Failure(_HasSteps):
     """The death of a job.
 
     Attributes:
@@ -218,7 +239,8 @@ class Item:
         time_left: How many seconds its lease or delay lasted at least, when the replica answered.
         worker: The name of the worker that got it last.
         body_lost: Body and headers are empty, because they are damaged at all replicas.
-        waits_for: For a listed item that is ready while its group has no capacity: the id of the item that it waits for.
+        waits_for: For a listed item, the id of the one that takes its group's capacity or its key's turn, or of its
+            failure handler.
         topic: The topic to which it was published; empty if it was pushed.
         source: Where it died, if the setting `dead_queue` has brought it here.
         move_time: When `move_items` last moved it.
@@ -232,6 +254,9 @@ class Item:
         failure: For the job of a failure handler, the death that it is for.
         remove_time: When its own `max_age` removes it.
         replace: It was sent with `replace`.
+        handler: For a dead job or a dead letter, how far its failure handler is; None if it gets none.
+        outdated: It is dead, and a later job with its key has ended since. No retry takes it until that key is freed.
+        failure_checkpoint: For a received failure handler, the checkpoint of the dead job.
     """
 
     id: int
@@ -265,6 +290,9 @@ class Item:
     key_scope: str = ""
     remove_time: datetime | None = None
     replace: bool = False
+    handler: Literal["pending", "succeeded", "failed"] | None = None
+    outdated: bool = False
+    failure_checkpoint: bytes = b""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -470,7 +498,7 @@ class Schedule:
     last_time: datetime | None
     """The time for which it last pushed its item."""
     skipped: int = 0
-    """How many firings pushed nothing, because the item's key was taken."""
+    """How many firings pushed nothing, because an earlier one with their key had not begun."""
     last_skipped_time: datetime | None = None
 
 
@@ -504,7 +532,7 @@ class Moved:
         moved: How many items have moved.
         stayed: How many have not: they have no source, that queue is gone, a worker has just got them, or their
             group holds them back.
-        skipped: How many of those that stayed are dead letters whose keys were used since, in a queue with `keep_keys`.
+        skipped: How many of those that stayed are dead letters that cannot return. A warning says why.
     """
 
     moved: int

@@ -16,6 +16,9 @@ from .values import LABEL
 
 # The parameter of the last task.
 RESULTS = "results"
+# The options that its jobs can have, besides keys and groups.
+_TIMES = ("delay", "ttl", "keep_key", "key_window")
+_OTHERS = ("priority", "key_scope", "on_failure")
 
 
 class Batch(NamedTuple):
@@ -54,15 +57,15 @@ def _shared(child: Child, notes_defaults: bool) -> dict[str, Any]:
     item = child.item
     if item.due_time or item.replace or item.max_age:
         raise ValueError("the jobs of a batch cannot have due_time, replace or max_age: use job.spawn")
-    times = {name: convert.seconds(time) for name, time in (("delay", item.delay), ("ttl", item.ttl)) if time}
-    others = {name: value for name in ("priority", "key_scope") if (value := getattr(item, name))}
+    times = {name: convert.seconds(time) for name in _TIMES if (time := getattr(item, name))}
+    others = {name: value for name in _OTHERS if (value := getattr(item, name))}
     headers = item.headers if notes_defaults else without_defaults(item.headers)
     return {"queue": child.queue, "headers": headers} | times | others
 
 
 def _children(jobs: dict[str, Any]) -> Iterator[Child]:
     headers = {name: value for name, value in jobs.get("headers", {}).items() if name != LABEL}
-    options = {name: jobs[name] for name in ("priority", "delay", "ttl", "key_scope") if jobs.get(name)}
+    options = {name: jobs[name] for name in (*_TIMES, *_OTHERS) if jobs.get(name)}
     limits.check_name("queue", jobs["queue"])
     limits.check_item(NewItem(b"", headers=headers, **options))
     none = [""] * len(jobs["bodies"])

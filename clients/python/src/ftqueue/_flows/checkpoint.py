@@ -17,6 +17,8 @@ from . import unchecked
 from .values import CHECKED, MAX_SAVED, to_object
 
 Entry = dict[str, Any]
+# The field of a step that `handled` explains.
+NOTE = "note"
 _FORMAT = 1
 _ADVICE = "Each run must make the same calls. After a deploy, roll back and retry the job"
 
@@ -100,8 +102,9 @@ class Log:
         checked = {CHECKED: True} if self.is_checked else {}
         whole = {"flow": _FORMAT, "code": self._writer, **checked, "log": self._entries, **kept}
         if len(checkpoint := to_bytes(whole)) > MAX_SAVED:
-            # These notes only help after a rollback, so they must not kill the job.
+            # These notes only help after a rollback or a death, so they must not kill the job.
             for each in self._entries:
+                each.pop(NOTE, None)
                 if isinstance(typed := each.get("typed"), str):
                     each["typed"] = without_defaults({TYPED: typed})[TYPED]
             checkpoint = to_bytes(whole)
@@ -141,6 +144,12 @@ def parse(checkpoint: bytes) -> list[Entry] | None:
     entries = whole.get("log")
     is_ours = whole.get("flow") == _FORMAT and isinstance(entries, list) and all(type(it) is dict for it in entries)
     return entries if is_ours else None
+
+
+def finished_steps(checkpoint: bytes) -> list[Entry]:
+    log = Log(checkpoint, str)
+    steps = (it for it in (*log._entries, *log._kept) if it.get("call") == "step")
+    return [it for it in steps if "value" in it and isinstance(it.get("name"), str)]
 
 
 def title(entry: Entry) -> str:

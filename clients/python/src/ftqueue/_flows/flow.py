@@ -18,7 +18,7 @@ from .._tasks.signature import check_ran
 from .._tasks.task import Task
 from ..errors import Denied, Error, Full, InvalidRequest, LeaseLost
 from ..values import Progress
-from . import values
+from . import handled, values
 from .checkpoint import Entry, Log, Mismatch, UnfitResult, keep, title, unpack
 from .fingerprint import fingerprint
 from .pause import no_space, snooze_for_turn, space_needed
@@ -117,6 +117,8 @@ class Flow:
     def _keep(self, entry: Entry, function: Callable[..., object], value: object) -> Steps[None]:
         check_ran(value, f"{self._task.name}'s {title(entry)}")
         keep(entry, ReturnCodec(function), value)
+        if self._task._has_handler:
+            handled.add_note(entry, value)
         yield from self._save_step(entry)
 
     def _save_step(self, entry: Entry, **fields: Any) -> Steps[None]:

@@ -70,7 +70,7 @@ class Parent(Waiter):
             is_new, labels = "failed" not in entry, self._labels
             if is_new and self.saver.children.live:
                 yield from self._wait(Ending(wait=0))
-            through, got = self._previous["through"], 0
+            through, got, lost = self._previous["through"], 0, 0
             found: dict[int, Any] = {}
             of_siblings: list[Any] = []
             # The worker may lack the permission for results that the function does not get.
@@ -78,6 +78,7 @@ class Parent(Waiter):
             while is_new or (lists and through < entry["through"]):
                 page = yield from self._results(through if lists else _PAST_ALL)
                 results = [each for each in page.results if is_new or each.number <= entry["through"]]
+                lost += _lost(results)
                 for label, value, siblings in self._read(results, labels):
                     got += 1 - siblings
                     if label is None:
@@ -93,7 +94,10 @@ class Parent(Waiter):
                 # Without a list, the count of finished children is a bound for the numbers of their results.
                 entry["through"] = through if lists or not labels else max(through, page.children.done)
                 gaps = sum(self._promises_result(label) for label in labels if is_read and label not in found)
-                yield from self._judge(entry, page, len(labels) - got, gaps, allow_failures)
+                if is_read and any(self._promises_result(first) for first, _ in self._tasks if first in labels):
+                    missing_siblings = len(found) - got
+                    gaps += max(missing_siblings - self._newly_skipped(page.children.skipped), 0)
+                yield from self._judge(entry, page, len(labels) - got, max(gaps, lost), allow_failures)
             if len(labels) - got > entry["failed"]:
                 raise FlowError("results that an earlier run has joined are lost: see `ftqueue check-bodies`")
             self._needs_results |= bool(labels)
@@ -133,8 +137,10 @@ class Parent(Waiter):
             if last:
                 missing = sent - entry["got"]
                 # The counts cannot tell a skipped child from a skipped sibling, which is how a crawl avoids repeats.
-                has_gaps = missing > 0 and not options.get("siblings") and self._promises_result(self._labels.start)
-                yield from self._judge(entry, last, missing, missing if has_gaps else 0, allow_failures)
+                repeats = self._newly_skipped(last.children.skipped) if options.get("siblings") else 0
+                has_gaps = missing > repeats and self._promises_result(self._labels.start)
+                gaps = missing - repeats if has_gaps else entry.get("lost", 0)
+                yield from self._judge(entry, last, missing, gaps, allow_failures)
             self._joined(entry)
             return self._value(codec, entry)
 
@@ -210,6 +216,8 @@ class Parent(Waiter):
                         total = function(total, value)
                         entry["got"] += 1 - siblings
                 keep(entry, codec, total)
+                if lost := _lost(page.results):
+                    entry["lost"] = entry.get("lost", 0) + lost
                 entry["through"] = page.results[-1].number
                 yield from self._save(entry, drop_results_through=0 if self._needs_results else entry["through"])
             if not page.more:
@@ -266,32 +274,36 @@ class Parent(Waiter):
             yield from self._save(entry)
 
     def _judge(self, entry: Entry, last: ResultPage, missing: int, gaps: int, allow_failures: bool) -> Steps[None]:
-        """`gaps` counts the missing results that the function relies on. Only `allow_failures` excuses those."""
+        """`gaps` counts the missing results that the function relies on. It can do without the others."""
         counts = last.children
         if counts.live:
             yield from self._wait(Ending(wait=0))
         ended_badly = counts.failed - self._previous["bad"]
         verdict = {"bad": counts.failed, "skipped": counts.skipped, "failed": max(missing, ended_badly, 0)}
         skipped = min(self._newly_skipped(counts.skipped), verdict["failed"])
-        excused = skipped if allow_failures else min(skipped, max(verdict["failed"] - gaps, 0))
+        # A child that was acked without a result has succeeded.
+        acked = max(missing - max(ended_badly, 0), 0)
+        excused = min(skipped + acked, max(verdict["failed"] - gaps, 0))
+        excused = max(excused, skipped) if allow_failures else excused
         if excused:
             verdict["excused"] = excused
         if (failed := _failures(verdict)) and not allow_failures:
             why = f"{counts.dead} dead, {counts.removed} removed, {counts.skipped} skipped because of their keys"
-            if missing > ended_badly:
-                why += f"; {missing} without a result. If their workers only ack, spawn with results=False"
+            if acked and gaps:
+                why += f"; {missing} without a result. If their workers only ack, let the task's annotation"
+                why += " admit None, or spawn with results=False"
             if counts.removed:
                 why += "; after a removal, retry from the start"
             elif skipped > excused:
                 why += "; a skipped child has no result: use allow_failures, or spawn with results=False"
                 why += ". If it ran for an earlier send, purge this job, `ftqueue key --free` each child that this job"
-                why += " ran, and retry that send --with-children: those run again"
+                why += " ran, and retry that send: those run again"
                 why += ". To repeat all work, free the keys of all children, and retry from the start"
             raise ChildrenFailed(f"{failed} of its children failed: {why}{_first(last.first_failure)}")
         entry.update(verdict)
         yield from self._save(entry)
-        if "excused" in verdict:
-            log.warning(_SKIPPED, self._job, excused)
+        if passed_over := min(excused, skipped):
+            log.warning(_SKIPPED, self._job, passed_over)
 
     def _newly_skipped(self, skipped: int) -> int:
         before = self._previous["skipped"] if "skipped" in self._previous else min(skipped, self._previous["bad"])
@@ -325,8 +337,13 @@ class Parent(Waiter):
 
 
 def _failures(entry: Entry) -> int:
-    """The saved `failed` includes skipped children, because any further gap is a lost result."""
+    """The saved `failed` includes all children without a result, because any further gap is a lost result."""
     return int(entry.get("failed", 0) - entry.get("excused", 0))
+
+
+def _lost(results: Iterable[ChildResult]) -> int:
+    """How many have no body, because it is damaged at all replicas. That must not pass for a plain ack."""
+    return sum(not result.body for result in results)
 
 
 def _first(failure: Failure | None) -> str:

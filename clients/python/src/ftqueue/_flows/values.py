@@ -48,7 +48,7 @@ class Joined(list[V]):
 
     Attributes:
         failed: How many children have failed, including siblings.
-        skipped: How many were skipped for their keys, or replaced.
+        skipped: How many were skipped for their keys.
         missing: The positions of those that returned no result. The list has None there.
     """
 

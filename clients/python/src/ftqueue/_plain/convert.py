@@ -13,7 +13,6 @@ from ..values import (
     Failure,
     Filter,
     Item,
-    ItemOptions,
     JobId,
     Key,
     NewItem,
@@ -40,11 +39,16 @@ SEND_A_NAME = "put large data into object storage or a database, and pass its na
 _EPOCH = datetime.fromtimestamp(0, UTC)
 _STATES: tuple[State, ...] = get_args(State)
 _CAUSES: dict[int, Any] = {2: "expired", 3: "cancelled"}
+_HANDLERS = {1: "pending", 2: "succeeded", 3: "failed"}
 _WAIT_STATES: dict[int, Any] = {2: "signalled", 3: "timed_out"}
 _DURATIONS = ("retry_delay", "max_retry_delay", "keep_keys", "keep_dead", "max_age", "max_idle", "key_window")
 # The settings that overrides name otherwise.
 _OVERRIDES = {"lease": "lease_duration", "max_per_hour": "rate"}
-_options_of = operator.attrgetter(*(ItemOptions.__annotations__.keys() - {"headers"}))
+_options_of = operator.attrgetter(
+    *(it.name for it in dataclasses.fields(NewItem) if it.name not in ("body", "headers"))
+)
+# What a job carries from the code of its task. The repeat of a request can differ in these.
+CARRIED = ("keep_key", "key_window", "on_failure")
 _NO_OPTIONS = _options_of(NewItem(b""))
 ITEM_FIELDS = [field.name for field in dataclasses.fields(Item)]
 # A frozen dataclass sets each field by a call. This twin has the same slots, and is made several times as fast.
@@ -118,7 +122,18 @@ def new_item(item: NewItem | bytes | str) -> pb.NewItem:
         ttl=duration(item.ttl),
         key_scope=item.key_scope if item.key else "",
         max_age=duration(item.max_age),
+        keep_key=duration(item.keep_key),
+        key_window=duration(item.key_window),
+        on_failure=item.on_failure,
     )
+
+
+def scheduled_item(item: NewItem | bytes | str) -> pb.NewItem:
+    """A schedule outlasts the code that has stored it, so its queue alone decides on kept keys and handlers."""
+    message = new_item(item)
+    for name in CARRIED:
+        message.ClearField(name)
+    return message
 
 
 def for_queues(
@@ -137,7 +152,7 @@ def job_id(job: JobId) -> pb.JobId:
 
 
 def has_options(item: pb.NewItem) -> bool:
-    return any(field.name not in ("body", "headers") for field, _ in item.ListFields())
+    return any(field.name not in ("body", "headers", *CARRIED) for field, _ in item.ListFields())
 
 
 def size(item: pb.NewItem) -> int:
@@ -198,6 +213,7 @@ def item(message: pb.Item) -> Item:
     # `dict` would read the map through Python's abstract classes.
     given = message.headers
     headers = {name: given[name] for name in given}
+    has_failure = message.HasField("failure")
     draft = ItemDraft(
         id=message.id,
         lease=message.lease,
@@ -226,10 +242,13 @@ def item(message: pb.Item) -> Item:
         saved=saved(message.saved) if message.HasField("saved") else None,
         child=message.child,
         parent=JobId(message.parent.queue, message.parent.id) if message.HasField("parent") else None,
-        failure=failure(message.failure) if message.HasField("failure") else None,
+        failure=failure(message.failure) if has_failure else None,
         key_scope=message.key_scope,
         replace=message.replace,
         remove_time=_time(message, "remove_time"),
+        handler=_HANDLERS.get(message.handler),
+        outdated=message.outdated,
+        failure_checkpoint=message.failure.checkpoint if has_failure else b"",
     )
     return frozen(draft)
 
@@ -288,6 +307,12 @@ def item_filter(filter: Filter) -> pb.ItemFilter:
         parent=job_id(filter.parent) if filter.parent else None,
         has_children=filter.has_children,
     )
+
+
+def retry_mode(from_start: bool, resume: bool) -> str | None:
+    if from_start and resume:
+        raise TypeError("give either from_start or resume")
+    return "RETRY_MODE_RESTART" if from_start else "RETRY_MODE_RESUME" if resume else None
 
 
 def key(message: pb.GetKeyResponse) -> Key:

@@ -7,7 +7,7 @@ from typing import Any
 
 from ..errors import Denied, NotFound
 from ..values import Children, ChildResult, Filter, Item, JobId, NewItem, Progress, ResultPage, Seconds, State
-from . import convert, find, letters, pb, queues
+from . import convert, find, pb, queues
 from .session import Session
 from .steps import Steps
 
@@ -108,12 +108,15 @@ def send_signal(
     *,
     key: str | None = None,
     key_scope: str = "",
+    task: str = "",
     request_id: str | None = None,
 ) -> Steps[bool]:
     """Sends a named value to one job. Returns whether that has ended a wait. Otherwise the job keeps it for a later one.
 
     Args:
-        id: None to name the job by `key`. With `key_scope`, jobs of other scopes are left out.
+        id: None to name the job by `key`: the oldest live one, or else the dead one that a plain retry would take.
+            With `key_scope`, jobs of other scopes are left out.
+        task: With an id, a job of another task is not found.
         name: 1 to 100 bytes.
         body: Up to 16 KiB. A task reads it as JSON.
         request_id: An idempotency key: a signal with the same one, job and name counts once, whatever its value.
@@ -121,27 +124,28 @@ def send_signal(
     Raises:
         NotFound: There is no such job.
         Full: The job has 32 signals, or 32 KiB, that it has not read.
-        Error: With the reason `JOB_DEAD`, or `KEY_AMBIGUOUS` if several jobs have the key.
+        Error: With the reason `JOB_DEAD`, if the job is dead and no plain retry would take it.
     """
     if request_id == "":
         raise ValueError("request_id cannot be empty")
     data, once = body.encode() if isinstance(body, str) else body, request_id or secrets.token_hex(16)
-    request = pb.SendSignalRequest(queue=queue, name=name, body=data, one_time_name=once, **which(id, key, key_scope))
+    job = which(id, key, key_scope, task)
+    request = pb.SendSignalRequest(queue=queue, name=name, body=data, one_time_name=once, **job)
     return bool((yield from session.call("SendSignal", request)).ended_wait)
 
 
 def cancel_flow(
-    session: Session, queue: str, id: int | None = None, *, key: str | None = None, key_scope: str = ""
+    session: Session, queue: str, id: int | None = None, *, key: str | None = None, key_scope: str = "", task: str = ""
 ) -> Steps[int]:
     """Cancels a live or failed job, or all with a key, and their live descendants. Returns how many jobs that were.
 
-    With `key_scope`, jobs of other scopes are left out. After an error, call it again.
+    It also finds a job that has become a dead letter. With `key_scope`, jobs of other scopes are left out. With `task`,
+    the id of another task's job is not found. After an error, call it again.
 
     Raises:
         NotFound: There is no such job.
-        Denied: Some children are in a queue that the caller cannot manage.
     """
-    request = pb.ChangeFlowRequest(queue=queue, action="ACTION_CANCEL", **which(id, key, key_scope))
+    request = pb.ChangeFlowRequest(queue=queue, action="ACTION_CANCEL", **which(id, key, key_scope, task))
     return (yield from _change(session, request))[0]
 
 
@@ -152,52 +156,54 @@ def retry_flow(
     *,
     key: str | None = None,
     key_scope: str = "",
+    task: str = "",
     from_start: bool = False,
+    resume: bool = False,
 ) -> Steps[int]:
-    """Retries the dead descendants of a job, and then the job. Returns how many jobs that were.
+    """Retries a dead job with its whole flow, or the failed descendants of a live one. Returns how many jobs that were.
 
-    Parents resume from their checkpoints, and finished children do not run again. It raises as `cancel_flow` does.
-    A job that has become a dead letter moves back, and gets a new id. With `keep_keys`, a job whose key was used since
-    stays dead, and a warning says so.
+    The flow returns once its failure handlers have ended. Jobs resume after their saved steps, and finished children do
+    not run again. But once a job's handler has begun, its task's `undoes` decides. A job that has become a dead letter
+    moves back, and gets a new id. If the job cannot return, a warning says why.
 
     Args:
         key: Without an id, the newest job with this key. With `key_scope`, jobs of other scopes are left out.
-        from_start: For a dead job: removes its descendants, its checkpoint and its results, so that all runs again.
-            It fails with the reason `HANDLER_UNFINISHED` until the failure handlers of those descendants have finished.
+        task: With an id, a job of another task is not found.
+        from_start: For a dead job: drops its descendants, saved steps, results and signals, so that all runs again.
+        resume: Keeps them, whatever its handlers have undone.
+
+    Raises:
+        NotFound: There is no such job.
+        Denied: Failed descendants of a live job are in a queue that the caller cannot manage.
     """
-    retried, skipped = yield from retry(session, queue, which(id, key, key_scope), from_start)
-    queues.warn_of_skipped(queue, skipped)
+    retried, left = yield from retry(session, queue, which(id, key, key_scope, task), from_start, resume)
+    queues.warn_of_dead(queue, left)
     return retried
 
 
-def retry(session: Session, queue: str, job: dict[str, Any], from_start: bool) -> Steps[tuple[int, int]]:
-    """How many jobs were retried, and how many were skipped for their keys. `job` is from `which`."""
-    action = "ACTION_RESTART" if from_start else "ACTION_RETRY"
-    try:
-        return (yield from _change(session, pb.ChangeFlowRequest(queue=queue, action=action, **job)))
-    except NotFound:
-        if from_start or not (letter := (yield from letters.locate(session, queue, **job))):
-            raise
-    if letter.state != "ready":
-        return 0, 0
-    answer = yield from session.call("MoveItemsById", pb.MoveItemsByIdRequest(queue=letter.queue, ids=[letter.id]))
-    return answer.moved, answer.skipped
+def retry(
+    session: Session, queue: str, job: dict[str, Any], from_start: bool, resume: bool
+) -> Steps[tuple[int, list[pb.LeftDead]]]:
+    """How many jobs were retried, and why others were not. `job` is from `which`."""
+    mode = convert.retry_mode(from_start, resume)
+    action = mode.replace("RETRY_MODE_", "ACTION_") if mode else "ACTION_RETRY"
+    return _change(session, pb.ChangeFlowRequest(queue=queue, action=action, **job))
 
 
-def which(id: int | None, key: str | None, key_scope: str = "") -> dict[str, Any]:
+def which(id: int | None, key: str | None, key_scope: str = "", task: str = "") -> dict[str, Any]:
     """The fields that name a job."""
     if (id is None) == (not key):
         raise TypeError(f"give either an id or a key: {NO_ID}")
-    return {"key": key, "key_scope": key_scope} if key else {"id": id}
+    return {"key": key, "key_scope": key_scope} if key else {"id": id, "task": task}
 
 
-def _change(session: Session, request: pb.ChangeFlowRequest) -> Steps[tuple[int, int]]:
-    changed = unreached = skipped = 0
+def _change(session: Session, request: pb.ChangeFlowRequest) -> Steps[tuple[int, list[pb.LeftDead]]]:
+    changed, unreached, left = 0, 0, list[pb.LeftDead]()
     while True:
         answer = yield from session.call("ChangeFlow", request)
         changed += int(answer.jobs + answer.descendants)
         unreached += answer.unreached
-        skipped += answer.skipped
+        left += answer.left_dead
         request.page_token = answer.next_page_token
         if not request.page_token:
             if unreached:
@@ -205,4 +211,4 @@ def _change(session: Session, request: pb.ChangeFlowRequest) -> Steps[tuple[int,
                     f"{unreached} children of that job of queue {request.queue!r} are beyond the caller's permissions"
                 )
                 raise Denied(message, code="PERMISSION_DENIED", reason="RIGHT_MISSING")
-            return changed, skipped
+            return changed, left

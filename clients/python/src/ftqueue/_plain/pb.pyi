@@ -517,8 +517,9 @@ from collections.abc import Iterable as _Iterable, Mapping as _Mapping
 from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 
+
 class NewItem(_message.Message):
-    __slots__ = ("body", "text", "headers", "group", "delay", "due_time", "priority", "key", "ttl", "replace", "key_scope", "max_age")
+    __slots__ = ("body", "text", "headers", "group", "delay", "due_time", "priority", "key", "ttl", "replace", "key_scope", "max_age", "keep_key", "key_window", "on_failure")
     class HeadersEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -538,6 +539,9 @@ class NewItem(_message.Message):
     REPLACE_FIELD_NUMBER: _ClassVar[int]
     KEY_SCOPE_FIELD_NUMBER: _ClassVar[int]
     MAX_AGE_FIELD_NUMBER: _ClassVar[int]
+    KEEP_KEY_FIELD_NUMBER: _ClassVar[int]
+    KEY_WINDOW_FIELD_NUMBER: _ClassVar[int]
+    ON_FAILURE_FIELD_NUMBER: _ClassVar[int]
     body: bytes
     text: str
     headers: _containers.ScalarMap[str, str]
@@ -550,10 +554,13 @@ class NewItem(_message.Message):
     replace: bool
     key_scope: str
     max_age: _duration_pb2.Duration
-    def __init__(self, body: _Optional[bytes] = ..., text: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., group: _Optional[str] = ..., delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., replace: _Optional[bool] = ..., key_scope: _Optional[str] = ..., max_age: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
+    keep_key: _duration_pb2.Duration
+    key_window: _duration_pb2.Duration
+    on_failure: bool
+    def __init__(self, body: _Optional[bytes] = ..., text: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., group: _Optional[str] = ..., delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., replace: _Optional[bool] = ..., key_scope: _Optional[str] = ..., max_age: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., keep_key: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., key_window: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., on_failure: _Optional[bool] = ...) -> None: ...
 
 class Item(_message.Message):
-    __slots__ = ("id", "lease", "queue", "body", "text", "headers", "attempts", "last_error", "time_left", "push_time", "state", "body_lost", "group", "due_time", "priority", "key", "replace", "expire_time", "worker", "waits_for", "topic", "first_time", "source", "move_time", "suspect", "max_attempts", "task", "saved", "child", "parent", "failure", "key_scope", "remove_time")
+    __slots__ = ("id", "lease", "queue", "body", "text", "headers", "attempts", "last_error", "time_left", "push_time", "state", "body_lost", "group", "due_time", "priority", "key", "replace", "expire_time", "worker", "waits_for", "topic", "first_time", "source", "move_time", "suspect", "max_attempts", "task", "saved", "child", "parent", "failure", "key_scope", "remove_time", "handler", "outdated")
     class State(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         STATE_UNSPECIFIED: _ClassVar[Item.State]
@@ -566,6 +573,16 @@ class Item(_message.Message):
     STATE_LEASED: Item.State
     STATE_DELAYED: Item.State
     STATE_DEAD: Item.State
+    class Handler(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        HANDLER_UNSPECIFIED: _ClassVar[Item.Handler]
+        HANDLER_PENDING: _ClassVar[Item.Handler]
+        HANDLER_SUCCEEDED: _ClassVar[Item.Handler]
+        HANDLER_FAILED: _ClassVar[Item.Handler]
+    HANDLER_UNSPECIFIED: Item.Handler
+    HANDLER_PENDING: Item.Handler
+    HANDLER_SUCCEEDED: Item.Handler
+    HANDLER_FAILED: Item.Handler
     class HeadersEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -606,6 +623,8 @@ class Item(_message.Message):
     FAILURE_FIELD_NUMBER: _ClassVar[int]
     KEY_SCOPE_FIELD_NUMBER: _ClassVar[int]
     REMOVE_TIME_FIELD_NUMBER: _ClassVar[int]
+    HANDLER_FIELD_NUMBER: _ClassVar[int]
+    OUTDATED_FIELD_NUMBER: _ClassVar[int]
     id: int
     lease: int
     queue: str
@@ -639,10 +658,12 @@ class Item(_message.Message):
     failure: Failure
     key_scope: str
     remove_time: _timestamp_pb2.Timestamp
-    def __init__(self, id: _Optional[int] = ..., lease: _Optional[int] = ..., queue: _Optional[str] = ..., body: _Optional[bytes] = ..., text: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., attempts: _Optional[int] = ..., last_error: _Optional[str] = ..., time_left: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., push_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., state: _Optional[_Union[Item.State, str]] = ..., body_lost: _Optional[bool] = ..., group: _Optional[str] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., replace: _Optional[bool] = ..., expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., worker: _Optional[str] = ..., waits_for: _Optional[int] = ..., topic: _Optional[str] = ..., first_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., source: _Optional[_Union[Source, _Mapping]] = ..., move_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., suspect: _Optional[bool] = ..., max_attempts: _Optional[int] = ..., task: _Optional[str] = ..., saved: _Optional[_Union[Saved, _Mapping]] = ..., child: _Optional[bool] = ..., parent: _Optional[_Union[JobId, _Mapping]] = ..., failure: _Optional[_Union[Failure, _Mapping]] = ..., key_scope: _Optional[str] = ..., remove_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+    handler: Item.Handler
+    outdated: bool
+    def __init__(self, id: _Optional[int] = ..., lease: _Optional[int] = ..., queue: _Optional[str] = ..., body: _Optional[bytes] = ..., text: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., attempts: _Optional[int] = ..., last_error: _Optional[str] = ..., time_left: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., push_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., state: _Optional[_Union[Item.State, str]] = ..., body_lost: _Optional[bool] = ..., group: _Optional[str] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., replace: _Optional[bool] = ..., expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., worker: _Optional[str] = ..., waits_for: _Optional[int] = ..., topic: _Optional[str] = ..., first_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., source: _Optional[_Union[Source, _Mapping]] = ..., move_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., suspect: _Optional[bool] = ..., max_attempts: _Optional[int] = ..., task: _Optional[str] = ..., saved: _Optional[_Union[Saved, _Mapping]] = ..., child: _Optional[bool] = ..., parent: _Optional[_Union[JobId, _Mapping]] = ..., failure: _Optional[_Union[Failure, _Mapping]] = ..., key_scope: _Optional[str] = ..., remove_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., handler: _Optional[_Union[Item.Handler, str]] = ..., outdated: _Optional[bool] = ...) -> None: ...
 
 class Failure(_message.Message):
-    __slots__ = ("queue", "id", "task", "cause", "error", "attempts", "key")
+    __slots__ = ("queue", "id", "task", "cause", "error", "attempts", "key", "checkpoint")
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     TASK_FIELD_NUMBER: _ClassVar[int]
@@ -650,6 +671,7 @@ class Failure(_message.Message):
     ERROR_FIELD_NUMBER: _ClassVar[int]
     ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
+    CHECKPOINT_FIELD_NUMBER: _ClassVar[int]
     queue: str
     id: int
     task: str
@@ -657,7 +679,8 @@ class Failure(_message.Message):
     error: str
     attempts: int
     key: str
-    def __init__(self, queue: _Optional[str] = ..., id: _Optional[int] = ..., task: _Optional[str] = ..., cause: _Optional[_Union[ItemFilter.Cause, str]] = ..., error: _Optional[str] = ..., attempts: _Optional[int] = ..., key: _Optional[str] = ...) -> None: ...
+    checkpoint: bytes
+    def __init__(self, queue: _Optional[str] = ..., id: _Optional[int] = ..., task: _Optional[str] = ..., cause: _Optional[_Union[ItemFilter.Cause, str]] = ..., error: _Optional[str] = ..., attempts: _Optional[int] = ..., key: _Optional[str] = ..., checkpoint: _Optional[bytes] = ...) -> None: ...
 
 class JobId(_message.Message):
     __slots__ = ("queue", "id")
@@ -1076,7 +1099,7 @@ class ListResultsResponse(_message.Message):
     def __init__(self, results: _Optional[_Iterable[_Union[ChildResult, _Mapping]]] = ..., more: _Optional[bool] = ..., children: _Optional[_Union[Children, _Mapping]] = ..., sequence: _Optional[int] = ..., first_failure: _Optional[_Union[Failure, _Mapping]] = ...) -> None: ...
 
 class SendSignalRequest(_message.Message):
-    __slots__ = ("queue", "id", "key", "name", "body", "text", "one_time_name", "key_scope")
+    __slots__ = ("queue", "id", "key", "name", "body", "text", "one_time_name", "key_scope", "task")
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
@@ -1085,6 +1108,7 @@ class SendSignalRequest(_message.Message):
     TEXT_FIELD_NUMBER: _ClassVar[int]
     ONE_TIME_NAME_FIELD_NUMBER: _ClassVar[int]
     KEY_SCOPE_FIELD_NUMBER: _ClassVar[int]
+    TASK_FIELD_NUMBER: _ClassVar[int]
     queue: str
     id: int
     key: str
@@ -1093,7 +1117,8 @@ class SendSignalRequest(_message.Message):
     text: str
     one_time_name: str
     key_scope: str
-    def __init__(self, queue: _Optional[str] = ..., id: _Optional[int] = ..., key: _Optional[str] = ..., name: _Optional[str] = ..., body: _Optional[bytes] = ..., text: _Optional[str] = ..., one_time_name: _Optional[str] = ..., key_scope: _Optional[str] = ...) -> None: ...
+    task: str
+    def __init__(self, queue: _Optional[str] = ..., id: _Optional[int] = ..., key: _Optional[str] = ..., name: _Optional[str] = ..., body: _Optional[bytes] = ..., text: _Optional[str] = ..., one_time_name: _Optional[str] = ..., key_scope: _Optional[str] = ..., task: _Optional[str] = ...) -> None: ...
 
 class SendSignalResponse(_message.Message):
     __slots__ = ("id", "ended_wait", "sequence", "duplicate")
@@ -1108,33 +1133,37 @@ class SendSignalResponse(_message.Message):
     def __init__(self, id: _Optional[int] = ..., ended_wait: _Optional[bool] = ..., sequence: _Optional[int] = ..., duplicate: _Optional[bool] = ...) -> None: ...
 
 class ChangeFlowRequest(_message.Message):
-    __slots__ = ("queue", "id", "key", "action", "page_token", "key_scope")
+    __slots__ = ("queue", "id", "key", "action", "page_token", "key_scope", "task")
     class Action(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         ACTION_UNSPECIFIED: _ClassVar[ChangeFlowRequest.Action]
         ACTION_CANCEL: _ClassVar[ChangeFlowRequest.Action]
         ACTION_RETRY: _ClassVar[ChangeFlowRequest.Action]
         ACTION_RESTART: _ClassVar[ChangeFlowRequest.Action]
+        ACTION_RESUME: _ClassVar[ChangeFlowRequest.Action]
     ACTION_UNSPECIFIED: ChangeFlowRequest.Action
     ACTION_CANCEL: ChangeFlowRequest.Action
     ACTION_RETRY: ChangeFlowRequest.Action
     ACTION_RESTART: ChangeFlowRequest.Action
+    ACTION_RESUME: ChangeFlowRequest.Action
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     ACTION_FIELD_NUMBER: _ClassVar[int]
     PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     KEY_SCOPE_FIELD_NUMBER: _ClassVar[int]
+    TASK_FIELD_NUMBER: _ClassVar[int]
     queue: str
     id: int
     key: str
     action: ChangeFlowRequest.Action
     page_token: str
     key_scope: str
-    def __init__(self, queue: _Optional[str] = ..., id: _Optional[int] = ..., key: _Optional[str] = ..., action: _Optional[_Union[ChangeFlowRequest.Action, str]] = ..., page_token: _Optional[str] = ..., key_scope: _Optional[str] = ...) -> None: ...
+    task: str
+    def __init__(self, queue: _Optional[str] = ..., id: _Optional[int] = ..., key: _Optional[str] = ..., action: _Optional[_Union[ChangeFlowRequest.Action, str]] = ..., page_token: _Optional[str] = ..., key_scope: _Optional[str] = ..., task: _Optional[str] = ...) -> None: ...
 
 class ChangeFlowResponse(_message.Message):
-    __slots__ = ("jobs", "descendants", "unreached", "gone", "next_page_token", "sequence", "skipped")
+    __slots__ = ("jobs", "descendants", "unreached", "gone", "next_page_token", "sequence", "skipped", "left_dead")
     JOBS_FIELD_NUMBER: _ClassVar[int]
     DESCENDANTS_FIELD_NUMBER: _ClassVar[int]
     UNREACHED_FIELD_NUMBER: _ClassVar[int]
@@ -1142,6 +1171,7 @@ class ChangeFlowResponse(_message.Message):
     NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     SEQUENCE_FIELD_NUMBER: _ClassVar[int]
     SKIPPED_FIELD_NUMBER: _ClassVar[int]
+    LEFT_DEAD_FIELD_NUMBER: _ClassVar[int]
     jobs: int
     descendants: int
     unreached: int
@@ -1149,7 +1179,8 @@ class ChangeFlowResponse(_message.Message):
     next_page_token: str
     sequence: int
     skipped: int
-    def __init__(self, jobs: _Optional[int] = ..., descendants: _Optional[int] = ..., unreached: _Optional[int] = ..., gone: _Optional[int] = ..., next_page_token: _Optional[str] = ..., sequence: _Optional[int] = ..., skipped: _Optional[int] = ...) -> None: ...
+    left_dead: _containers.RepeatedCompositeFieldContainer[LeftDead]
+    def __init__(self, jobs: _Optional[int] = ..., descendants: _Optional[int] = ..., unreached: _Optional[int] = ..., gone: _Optional[int] = ..., next_page_token: _Optional[str] = ..., sequence: _Optional[int] = ..., skipped: _Optional[int] = ..., left_dead: _Optional[_Iterable[_Union[LeftDead, _Mapping]]] = ...) -> None: ...
 
 class ChildResult(_message.Message):
     __slots__ = ("number", "body", "body_lost")
@@ -1162,7 +1193,7 @@ class ChildResult(_message.Message):
     def __init__(self, number: _Optional[int] = ..., body: _Optional[bytes] = ..., body_lost: _Optional[bool] = ...) -> None: ...
 
 class SetQueueRequest(_message.Message):
-    __slots__ = ("queue", "paused", "lease_duration", "max_attempts", "policy", "must_exist", "must_be_new", "annotations", "remove_annotations", "on_failure", "as_override", "clear_overrides", "task_attempts", "default_attempts", "override_declared")
+    __slots__ = ("queue", "paused", "lease_duration", "max_attempts", "policy", "must_exist", "must_be_new", "annotations", "remove_annotations", "on_failure", "as_override", "clear_overrides", "task_attempts", "default_attempts", "override_declared", "undoes", "remove_undoes")
     class AnnotationsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -1184,6 +1215,13 @@ class SetQueueRequest(_message.Message):
         key: str
         value: int
         def __init__(self, key: _Optional[str] = ..., value: _Optional[int] = ...) -> None: ...
+    class UndoesEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: bool
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[bool] = ...) -> None: ...
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     PAUSED_FIELD_NUMBER: _ClassVar[int]
     LEASE_DURATION_FIELD_NUMBER: _ClassVar[int]
@@ -1199,6 +1237,8 @@ class SetQueueRequest(_message.Message):
     TASK_ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
     DEFAULT_ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
     OVERRIDE_DECLARED_FIELD_NUMBER: _ClassVar[int]
+    UNDOES_FIELD_NUMBER: _ClassVar[int]
+    REMOVE_UNDOES_FIELD_NUMBER: _ClassVar[int]
     queue: str
     paused: bool
     lease_duration: _duration_pb2.Duration
@@ -1214,7 +1254,9 @@ class SetQueueRequest(_message.Message):
     task_attempts: _containers.ScalarMap[str, int]
     default_attempts: bool
     override_declared: bool
-    def __init__(self, queue: _Optional[str] = ..., paused: _Optional[bool] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_attempts: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., must_exist: _Optional[bool] = ..., must_be_new: _Optional[bool] = ..., annotations: _Optional[_Mapping[str, str]] = ..., remove_annotations: _Optional[_Iterable[str]] = ..., on_failure: _Optional[_Mapping[str, bool]] = ..., as_override: _Optional[bool] = ..., clear_overrides: _Optional[_Iterable[str]] = ..., task_attempts: _Optional[_Mapping[str, int]] = ..., default_attempts: _Optional[bool] = ..., override_declared: _Optional[bool] = ...) -> None: ...
+    undoes: _containers.ScalarMap[str, bool]
+    remove_undoes: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, queue: _Optional[str] = ..., paused: _Optional[bool] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_attempts: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., must_exist: _Optional[bool] = ..., must_be_new: _Optional[bool] = ..., annotations: _Optional[_Mapping[str, str]] = ..., remove_annotations: _Optional[_Iterable[str]] = ..., on_failure: _Optional[_Mapping[str, bool]] = ..., as_override: _Optional[bool] = ..., clear_overrides: _Optional[_Iterable[str]] = ..., task_attempts: _Optional[_Mapping[str, int]] = ..., default_attempts: _Optional[bool] = ..., override_declared: _Optional[bool] = ..., undoes: _Optional[_Mapping[str, bool]] = ..., remove_undoes: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Policy(_message.Message):
     __slots__ = ("max_items", "max_bytes", "max_leased", "max_per_hour", "max_leased_per_group", "retry_delay", "max_retry_delay", "retry_jitter", "keep_keys", "keep_dead", "rate", "max_age", "max_idle", "key_window", "dead_queue", "rate_per_group", "exempt_wakes", "keep_arguments")
@@ -1275,7 +1317,7 @@ class SetQueueResponse(_message.Message):
     def __init__(self, queue: _Optional[_Union[Queue, _Mapping]] = ..., sequence: _Optional[int] = ...) -> None: ...
 
 class Queue(_message.Message):
-    __slots__ = ("name", "queue_id", "paused", "lease_duration", "max_attempts", "ready", "leased", "delayed", "dead", "policy", "bytes", "annotations", "children", "waiting_parents", "waiting_for_signals", "on_failure", "overrides", "task_attempts", "default_attempts")
+    __slots__ = ("name", "queue_id", "paused", "lease_duration", "max_attempts", "ready", "leased", "delayed", "dead", "policy", "bytes", "annotations", "children", "waiting_parents", "waiting_for_signals", "on_failure", "overrides", "task_attempts", "default_attempts", "undoes")
     class AnnotationsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -1290,6 +1332,13 @@ class Queue(_message.Message):
         key: str
         value: int
         def __init__(self, key: _Optional[str] = ..., value: _Optional[int] = ...) -> None: ...
+    class UndoesEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: bool
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[bool] = ...) -> None: ...
     NAME_FIELD_NUMBER: _ClassVar[int]
     QUEUE_ID_FIELD_NUMBER: _ClassVar[int]
     PAUSED_FIELD_NUMBER: _ClassVar[int]
@@ -1309,6 +1358,7 @@ class Queue(_message.Message):
     OVERRIDES_FIELD_NUMBER: _ClassVar[int]
     TASK_ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
     DEFAULT_ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
+    UNDOES_FIELD_NUMBER: _ClassVar[int]
     name: str
     queue_id: int
     paused: bool
@@ -1328,7 +1378,8 @@ class Queue(_message.Message):
     overrides: Overrides
     task_attempts: _containers.ScalarMap[str, int]
     default_attempts: bool
-    def __init__(self, name: _Optional[str] = ..., queue_id: _Optional[int] = ..., paused: _Optional[bool] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_attempts: _Optional[int] = ..., ready: _Optional[int] = ..., leased: _Optional[int] = ..., delayed: _Optional[int] = ..., dead: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., bytes: _Optional[int] = ..., annotations: _Optional[_Mapping[str, str]] = ..., children: _Optional[int] = ..., waiting_parents: _Optional[int] = ..., waiting_for_signals: _Optional[int] = ..., on_failure: _Optional[_Iterable[str]] = ..., overrides: _Optional[_Union[Overrides, _Mapping]] = ..., task_attempts: _Optional[_Mapping[str, int]] = ..., default_attempts: _Optional[bool] = ...) -> None: ...
+    undoes: _containers.ScalarMap[str, bool]
+    def __init__(self, name: _Optional[str] = ..., queue_id: _Optional[int] = ..., paused: _Optional[bool] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_attempts: _Optional[int] = ..., ready: _Optional[int] = ..., leased: _Optional[int] = ..., delayed: _Optional[int] = ..., dead: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., bytes: _Optional[int] = ..., annotations: _Optional[_Mapping[str, str]] = ..., children: _Optional[int] = ..., waiting_parents: _Optional[int] = ..., waiting_for_signals: _Optional[int] = ..., on_failure: _Optional[_Iterable[str]] = ..., overrides: _Optional[_Union[Overrides, _Mapping]] = ..., task_attempts: _Optional[_Mapping[str, int]] = ..., default_attempts: _Optional[bool] = ..., undoes: _Optional[_Mapping[str, bool]] = ...) -> None: ...
 
 class Overrides(_message.Message):
     __slots__ = ("settings", "paused", "lease_duration", "max_attempts", "policy")
@@ -1598,7 +1649,7 @@ class GroupPlace(_message.Message):
     def __init__(self, behind: _Optional[int] = ..., turn: _Optional[int] = ...) -> None: ...
 
 class ChangeItemsRequest(_message.Message):
-    __slots__ = ("queue", "action", "ids", "states", "before_lease")
+    __slots__ = ("queue", "action", "ids", "states", "before_lease", "mode", "failed_only")
     class Action(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         ACTION_UNSPECIFIED: _ClassVar[ChangeItemsRequest.Action]
@@ -1616,22 +1667,28 @@ class ChangeItemsRequest(_message.Message):
     IDS_FIELD_NUMBER: _ClassVar[int]
     STATES_FIELD_NUMBER: _ClassVar[int]
     BEFORE_LEASE_FIELD_NUMBER: _ClassVar[int]
+    MODE_FIELD_NUMBER: _ClassVar[int]
+    FAILED_ONLY_FIELD_NUMBER: _ClassVar[int]
     queue: str
     action: ChangeItemsRequest.Action
     ids: _containers.RepeatedScalarFieldContainer[int]
     states: _containers.RepeatedScalarFieldContainer[Item.State]
     before_lease: int
-    def __init__(self, queue: _Optional[str] = ..., action: _Optional[_Union[ChangeItemsRequest.Action, str]] = ..., ids: _Optional[_Iterable[int]] = ..., states: _Optional[_Iterable[_Union[Item.State, str]]] = ..., before_lease: _Optional[int] = ...) -> None: ...
+    mode: RetryMode
+    failed_only: bool
+    def __init__(self, queue: _Optional[str] = ..., action: _Optional[_Union[ChangeItemsRequest.Action, str]] = ..., ids: _Optional[_Iterable[int]] = ..., states: _Optional[_Iterable[_Union[Item.State, str]]] = ..., before_lease: _Optional[int] = ..., mode: _Optional[_Union[RetryMode, str]] = ..., failed_only: _Optional[bool] = ...) -> None: ...
 
 class ChangeItemsResponse(_message.Message):
-    __slots__ = ("changed", "sequence", "skipped")
+    __slots__ = ("changed", "sequence", "skipped", "left_dead")
     CHANGED_FIELD_NUMBER: _ClassVar[int]
     SEQUENCE_FIELD_NUMBER: _ClassVar[int]
     SKIPPED_FIELD_NUMBER: _ClassVar[int]
+    LEFT_DEAD_FIELD_NUMBER: _ClassVar[int]
     changed: int
     sequence: int
     skipped: int
-    def __init__(self, changed: _Optional[int] = ..., sequence: _Optional[int] = ..., skipped: _Optional[int] = ...) -> None: ...
+    left_dead: _containers.RepeatedCompositeFieldContainer[LeftDead]
+    def __init__(self, changed: _Optional[int] = ..., sequence: _Optional[int] = ..., skipped: _Optional[int] = ..., left_dead: _Optional[_Iterable[_Union[LeftDead, _Mapping]]] = ...) -> None: ...
 
 class GetKeyRequest(_message.Message):
     __slots__ = ("queue", "key", "key_scope")
@@ -1697,6 +1754,36 @@ class RemoveItemsResponse(_message.Message):
     sequence: int
     def __init__(self, removed: _Optional[int] = ..., sequence: _Optional[int] = ...) -> None: ...
 
+class LeftDead(_message.Message):
+    __slots__ = ("reason", "count", "id", "message")
+    class Reason(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        REASON_UNSPECIFIED: _ClassVar[LeftDead.Reason]
+        REASON_FLOW_ENDED: _ClassVar[LeftDead.Reason]
+        REASON_OUTDATED: _ClassVar[LeftDead.Reason]
+        REASON_KEY_USED: _ClassVar[LeftDead.Reason]
+        REASON_UNDOES_NOT_SET: _ClassVar[LeftDead.Reason]
+        REASON_NOT_UNDONE: _ClassVar[LeftDead.Reason]
+        REASON_GONE: _ClassVar[LeftDead.Reason]
+        REASON_OUT_OF_REACH: _ClassVar[LeftDead.Reason]
+    REASON_UNSPECIFIED: LeftDead.Reason
+    REASON_FLOW_ENDED: LeftDead.Reason
+    REASON_OUTDATED: LeftDead.Reason
+    REASON_KEY_USED: LeftDead.Reason
+    REASON_UNDOES_NOT_SET: LeftDead.Reason
+    REASON_NOT_UNDONE: LeftDead.Reason
+    REASON_GONE: LeftDead.Reason
+    REASON_OUT_OF_REACH: LeftDead.Reason
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    COUNT_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    reason: LeftDead.Reason
+    count: int
+    id: int
+    message: str
+    def __init__(self, reason: _Optional[_Union[LeftDead.Reason, str]] = ..., count: _Optional[int] = ..., id: _Optional[int] = ..., message: _Optional[str] = ...) -> None: ...
+
 class RetryItemsRequest(_message.Message):
     __slots__ = ("queue", "ids")
     QUEUE_FIELD_NUMBER: _ClassVar[int]
@@ -1706,14 +1793,16 @@ class RetryItemsRequest(_message.Message):
     def __init__(self, queue: _Optional[str] = ..., ids: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class RetryItemsResponse(_message.Message):
-    __slots__ = ("retried", "sequence", "skipped")
+    __slots__ = ("retried", "sequence", "skipped", "left_dead")
     RETRIED_FIELD_NUMBER: _ClassVar[int]
     SEQUENCE_FIELD_NUMBER: _ClassVar[int]
     SKIPPED_FIELD_NUMBER: _ClassVar[int]
+    LEFT_DEAD_FIELD_NUMBER: _ClassVar[int]
     retried: int
     sequence: int
     skipped: int
-    def __init__(self, retried: _Optional[int] = ..., sequence: _Optional[int] = ..., skipped: _Optional[int] = ...) -> None: ...
+    left_dead: _containers.RepeatedCompositeFieldContainer[LeftDead]
+    def __init__(self, retried: _Optional[int] = ..., sequence: _Optional[int] = ..., skipped: _Optional[int] = ..., left_dead: _Optional[_Iterable[_Union[LeftDead, _Mapping]]] = ...) -> None: ...
 
 class MoveItemsRequest(_message.Message):
     __slots__ = ("queue", "to_queue", "page_size", "page_token", "with_delayed")
@@ -1730,38 +1819,44 @@ class MoveItemsRequest(_message.Message):
     def __init__(self, queue: _Optional[str] = ..., to_queue: _Optional[str] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., with_delayed: _Optional[bool] = ...) -> None: ...
 
 class MoveItemsResponse(_message.Message):
-    __slots__ = ("moved", "sequence", "stayed", "next_page_token", "skipped")
+    __slots__ = ("moved", "sequence", "stayed", "next_page_token", "skipped", "left_dead")
     MOVED_FIELD_NUMBER: _ClassVar[int]
     SEQUENCE_FIELD_NUMBER: _ClassVar[int]
     STAYED_FIELD_NUMBER: _ClassVar[int]
     NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     SKIPPED_FIELD_NUMBER: _ClassVar[int]
+    LEFT_DEAD_FIELD_NUMBER: _ClassVar[int]
     moved: int
     sequence: int
     stayed: int
     next_page_token: str
     skipped: int
-    def __init__(self, moved: _Optional[int] = ..., sequence: _Optional[int] = ..., stayed: _Optional[int] = ..., next_page_token: _Optional[str] = ..., skipped: _Optional[int] = ...) -> None: ...
+    left_dead: _containers.RepeatedCompositeFieldContainer[LeftDead]
+    def __init__(self, moved: _Optional[int] = ..., sequence: _Optional[int] = ..., stayed: _Optional[int] = ..., next_page_token: _Optional[str] = ..., skipped: _Optional[int] = ..., left_dead: _Optional[_Iterable[_Union[LeftDead, _Mapping]]] = ...) -> None: ...
 
 class MoveItemsByIdRequest(_message.Message):
-    __slots__ = ("queue", "to_queue", "ids")
+    __slots__ = ("queue", "to_queue", "ids", "mode")
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     TO_QUEUE_FIELD_NUMBER: _ClassVar[int]
     IDS_FIELD_NUMBER: _ClassVar[int]
+    MODE_FIELD_NUMBER: _ClassVar[int]
     queue: str
     to_queue: str
     ids: _containers.RepeatedScalarFieldContainer[int]
-    def __init__(self, queue: _Optional[str] = ..., to_queue: _Optional[str] = ..., ids: _Optional[_Iterable[int]] = ...) -> None: ...
+    mode: RetryMode
+    def __init__(self, queue: _Optional[str] = ..., to_queue: _Optional[str] = ..., ids: _Optional[_Iterable[int]] = ..., mode: _Optional[_Union[RetryMode, str]] = ...) -> None: ...
 
 class MoveItemsByIdResponse(_message.Message):
-    __slots__ = ("moved", "sequence", "skipped")
+    __slots__ = ("moved", "sequence", "skipped", "left_dead")
     MOVED_FIELD_NUMBER: _ClassVar[int]
     SEQUENCE_FIELD_NUMBER: _ClassVar[int]
     SKIPPED_FIELD_NUMBER: _ClassVar[int]
+    LEFT_DEAD_FIELD_NUMBER: _ClassVar[int]
     moved: int
     sequence: int
     skipped: int
-    def __init__(self, moved: _Optional[int] = ..., sequence: _Optional[int] = ..., skipped: _Optional[int] = ...) -> None: ...
+    left_dead: _containers.RepeatedCompositeFieldContainer[LeftDead]
+    def __init__(self, moved: _Optional[int] = ..., sequence: _Optional[int] = ..., skipped: _Optional[int] = ..., left_dead: _Optional[_Iterable[_Union[LeftDead, _Mapping]]] = ...) -> None: ...
 
 class Schedule(_message.Message):
     __slots__ = ("queue", "name", "cron", "time_zone", "item", "next_time", "last_time", "skipped", "last_skipped_time")
@@ -1940,20 +2035,22 @@ class DeclareRequest(_message.Message):
     def __init__(self, app: _Optional[str] = ..., language: _Optional[str] = ..., mode: _Optional[_Union[DeclareRequest.Mode, str]] = ..., queues: _Optional[_Iterable[_Union[SetQueueRequest, _Mapping]]] = ..., schedules: _Optional[_Iterable[_Union[Schedule, _Mapping]]] = ..., subscriptions: _Optional[_Iterable[_Union[Subscription, _Mapping]]] = ..., tasks: _Optional[_Iterable[_Union[DeclaredTask, _Mapping]]] = ..., serves: _Optional[_Iterable[str]] = ..., worker: _Optional[str] = ..., renewal: _Optional[str] = ...) -> None: ...
 
 class DeclaredTask(_message.Message):
-    __slots__ = ("name", "queue", "on_failure", "max_attempts", "handles_events", "only_sent")
+    __slots__ = ("name", "queue", "on_failure", "max_attempts", "handles_events", "only_sent", "undoes")
     NAME_FIELD_NUMBER: _ClassVar[int]
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     ON_FAILURE_FIELD_NUMBER: _ClassVar[int]
     MAX_ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
     HANDLES_EVENTS_FIELD_NUMBER: _ClassVar[int]
     ONLY_SENT_FIELD_NUMBER: _ClassVar[int]
+    UNDOES_FIELD_NUMBER: _ClassVar[int]
     name: str
     queue: str
     on_failure: bool
     max_attempts: int
     handles_events: bool
     only_sent: bool
-    def __init__(self, name: _Optional[str] = ..., queue: _Optional[str] = ..., on_failure: _Optional[bool] = ..., max_attempts: _Optional[int] = ..., handles_events: _Optional[bool] = ..., only_sent: _Optional[bool] = ...) -> None: ...
+    undoes: bool
+    def __init__(self, name: _Optional[str] = ..., queue: _Optional[str] = ..., on_failure: _Optional[bool] = ..., max_attempts: _Optional[int] = ..., handles_events: _Optional[bool] = ..., only_sent: _Optional[bool] = ..., undoes: _Optional[bool] = ...) -> None: ...
 
 class DeclareResponse(_message.Message):
     __slots__ = ("notices", "differences", "held", "renewal", "renew_after", "sequence")

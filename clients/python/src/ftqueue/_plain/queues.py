@@ -125,6 +125,7 @@ def remove_items(
 ) -> Steps[int]:
     """Removes all items with these ids, in this state or with this key. Returns how many.
 
+    A job that others wait for is cancelled, and leaves once it is settled. Its descendants leave with it.
     A try of unknown outcome is not repeated.
     """
     if [ids, state, key].count(None) != 2:
@@ -133,65 +134,85 @@ def remove_items(
     return _change(session, "RemoveItems", request, ids, lambda answer: answer.removed)
 
 
-def why_skipped(queue: str, count: int) -> str:
-    return (
-        f"{count} job(s) of queue {queue!r} or of their flows stay dead, because other jobs have used their keys "
-        "since. So do their parents, unless you retry those alone. To retry one anyway, free its own key with "
-        "`ftqueue key QUEUE KEY --free`, and let other jobs with that key end or purge them"
-    )
+def why_dead(queue: str, left: Iterable[pb.LeftDead]) -> list[str]:
+    """One line for each reason, in the cluster's words."""
+    by_reason: dict[int, list[pb.LeftDead]] = {}
+    for each in left:
+        by_reason.setdefault(each.reason, []).append(each)
+    return [
+        f"{sum(it.count for it in same)} job(s) of queue {queue!r} stay dead: {same[0].message}"
+        for same in by_reason.values()
+    ]
 
 
-def warn_of_skipped(queue: str, count: int) -> None:
+def warn_of_dead(queue: str, left: Iterable[pb.LeftDead]) -> None:
     """The other jobs were retried, and the caller needs their count. So this is no error."""
-    if count:
-        log.warning("%s", why_skipped(queue, count))
+    for why in why_dead(queue, left):
+        log.warning("%s", why)
 
 
 def retry_items(session: Session, queue: str, *, ids: Iterable[int] | None = None) -> Steps[int]:
-    """Makes dead items ready again: those with these ids, or all. Returns how many.
+    """Retries the dead jobs with these ids, or all that have failed, each with its flow. Returns how many.
 
-    An item that dies again meanwhile stays dead. More than 1,000 items are listed first, which needs the right `read`.
-    Without it, as many items are retried as were dead, but one that dies again can take the place of another.
-    With `keep_keys`, an item whose key was used since stays dead, and a warning says so.
-
-    A try of unknown outcome is not repeated.
+    Without ids, cancelled and expired jobs stay dead, and so does one that dies again meanwhile. More than 1,000 jobs are
+    searched first, which needs the right `read`. Without it, one that dies again can take the place of another.
+    If a job cannot return, a warning says why. A try of unknown outcome is not repeated.
     """
+    request, left = pb.RetryItemsRequest(queue=queue), list[pb.LeftDead]()
 
     def count(answer: pb.RetryItemsResponse) -> int:
-        warn_of_skipped(queue, answer.skipped)
+        left.extend(answer.left_dead)
         return answer.retried
 
-    request = pb.RetryItemsRequest(queue=queue)
     if ids is not None:
-        return (yield from _change(session, "RetryItems", request, dict.fromkeys(ids), count))
-    dead = 0
+        total = yield from _change(session, "RetryItems", request, dict.fromkeys(ids), count)
+        warn_of_dead(queue, left)
+        return total
+    dead = total = 0
     # RetryItems then says whether the queue or a right is missing.
     with contextlib.suppress(NotFound):
         dead = (yield from get_queue(session, queue)).dead
     # A call without ids retries the lowest ids. A second call would repeat those that have died again meanwhile.
-    if dead > MAX_TOUCHED and (listed := (yield from _retry_listed(session, queue))) is not None:
-        return listed
-    total = 0
+    if dead > MAX_TOUCHED:
+        search = pb.FindItemsRequest(queue=queue, filter={"states": ["STATE_DEAD"]}, ids_only=True)
+        with contextlib.suppress(Denied):
+            found, lease = yield from select(session, search)
+            change = pb.ChangeItemsRequest(queue=queue, action="ACTION_RETRY", before_lease=lease, failed_only=True)
+            return (yield from change_ids(session, change, found))
     for _ in range(0, max(dead, 1), MAX_TOUCHED):
+        # Each call meets again the jobs that the previous one has left dead.
+        left.clear()
         total += count((yield from session.call("RetryItems", request)))
+    warn_of_dead(queue, left)
     return total
 
 
-def _retry_listed(session: Session, queue: str) -> Steps[int | None]:
-    """Retries the dead items in the order of their ids. Returns None if the caller lacks the right to list them."""
-    request = pb.ListItemsRequest(queue=queue, state=convert.state("dead"), page_size=MAX_TOUCHED)
-    total = 0
+def select(session: Session, search: pb.FindItemsRequest) -> Steps[tuple[list[int], int]]:
+    """The ids of all matches, and the first lease after the search began."""
+    ids: list[int] = []
+    next_leases: list[int] = []
     while True:
-        try:
-            page = yield from session.call("ListItems", request)
-        except Error as error:
-            if error.reason == "RIGHT_MISSING" and not request.page_token:
-                return None
-            raise
-        total += yield from retry_items(session, queue, ids=[item.id for item in page.items])
+        page = yield from session.call("FindItems", search)
+        ids += page.ids
+        next_leases.append(page.next_lease)
         if not page.next_page_token:
-            return total
-        request.page_token = page.next_page_token
+            return ids, min(next_leases)
+        search.page_token = page.next_page_token
+
+
+def change_ids(session: Session, request: pb.ChangeItemsRequest, ids: list[int]) -> Steps[int]:
+    total, left = 0, list[pb.LeftDead]()
+    for part in thousands(ids):
+        request.ids[:] = part
+        answer = yield from session.call("ChangeItems", request)
+        total += answer.changed
+        left += answer.left_dead
+    warn_of_dead(request.queue, left)
+    return total
+
+
+def thousands(ids: list[int]) -> list[list[int]]:
+    return [ids[at : at + MAX_TOUCHED] for at in range(0, len(ids), MAX_TOUCHED)]
 
 
 def move_items(session: Session, queue: str, *, to: str | None = None, limit: int | None = None) -> Steps[Moved]:
@@ -215,15 +236,17 @@ def move_items(session: Session, queue: str, *, to: str | None = None, limit: in
     ready = (yield from session.call("GetQueue", pb.GetQueueRequest(queue=queue))).queue.ready
     request = pb.MoveItemsRequest(queue=queue, to_queue=to)
     moved, stayed, skipped, left = 0, 0, 0, min(ready, limit or ready)
+    dead: list[pb.LeftDead] = []
     while True:
         # An empty queue gets one call too, which reports a missing target or right.
         request.page_size = min(max(left, 1), MAX_TOUCHED)
         # A repeat moves a further page. That does no harm if all pages must move.
         page = yield from session.call("MoveItems", request, repeatable=limit is None)
         moved, stayed, skipped = moved + page.moved, stayed + page.stayed, skipped + page.skipped
+        dead += page.left_dead
         left = min(ready - moved - stayed, (limit or ready) - moved)
         if left <= 0 or not page.next_page_token:
-            warn_of_skipped(queue, skipped)
+            warn_of_dead(queue, dead)
             return Moved(moved=moved, stayed=stayed, skipped=skipped)
         request.page_token = page.next_page_token
 
@@ -241,7 +264,7 @@ def set_schedule(
         item: Up to 32 KiB, without `delay` or `due_time`.
         time_zone: A name of the IANA database, such as `Europe/Berlin`; UTC by default.
     """
-    schedule = pb.Schedule(queue=queue, name=name, cron=cron, time_zone=time_zone, item=convert.new_item(item))
+    schedule = pb.Schedule(queue=queue, name=name, cron=cron, time_zone=time_zone, item=convert.scheduled_item(item))
     response = yield from session.call("SetSchedule", pb.SetScheduleRequest(schedule=schedule))
     stored = convert.schedule(response.schedule)
     if stored.item.key and queue not in _unchecked.setdefault(session.shared, set()):

@@ -165,7 +165,7 @@ class _Child:
     def _ready(self) -> Ready:
         app = self._app
         tasks = {
-            name: messages.TaskSummary(name, it.queue, it.topics, it.max_attempts, it.time_limit)
+            name: messages.TaskSummary(name, it.queue, it.topics, it.max_attempts, it.undoes, it.time_limit)
             for name, it in app.tasks.items()
         }
         settings, takes_hangup = app.client._session.shared.settings, signal.getsignal(signal.SIGHUP) != signal.SIG_DFL

@@ -74,6 +74,7 @@ class TaskSummary:
     queue: str
     topics: list[str]
     max_attempts: int
+    undoes: bool | None
     time_limit: float | None
 
 

@@ -15,7 +15,7 @@ import traceback
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from typing import Any, cast
 
-from .._flows import batch, unchecked
+from .._flows import batch, handled, unchecked
 from .._flows.attempt import check_queues, conclude, gather, is_in_flow, leave
 from .._flows.parent import Parent
 from .._flows.values import BATCH
@@ -181,6 +181,7 @@ def _arguments(task: Task[Any], job: Job) -> tuple[dict[str, Any], batch.Batch |
     if task._handles:
         if not job.item.failure:
             raise Reject("only the cluster can send a failure handler")
+        object.__setattr__(job.item.failure, "_steps", handled.saved_steps(job))
         given = job.item.failure, task._handles._binder.defaults | _of_the_dead(task._handles, job, plain)
         return dict(zip(task._signature.parameters, given, strict=False)), None
     if not isinstance(plain, dict):

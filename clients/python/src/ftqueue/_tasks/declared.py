@@ -79,7 +79,8 @@ class Declared:
         request = pb.DeclareRequest(app=self.app, language="py", serves=serves)
         request.queues.extend(convert.set_queue(*each) for each in self.settings.items())
         for (queue, name), (cron, time_zone, item) in self.schedules.items():
-            request.schedules.add(queue=queue, name=name, cron=cron, time_zone=time_zone, item=convert.new_item(item))
+            job = convert.scheduled_item(item)
+            request.schedules.add(queue=queue, name=name, cron=cron, time_zone=time_zone, item=job)
         for (queue, pattern), lossy in self.subscriptions.items():
             request.subscriptions.add(queue=queue, pattern=pattern, lossy=lossy)
         for name, task in tasks.items():
@@ -91,6 +92,7 @@ class Declared:
                     max_attempts=min(task.max_attempts, 2**32 - 1),
                     handles_events=bool(task.topics),
                     only_sent=name in self.stubs,
+                    undoes=task.undoes,
                 )
         return request
 

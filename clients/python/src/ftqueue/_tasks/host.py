@@ -19,6 +19,7 @@ class TaskFacts(Protocol):
     queue: str
     topics: list[str]
     max_attempts: int
+    undoes: bool | None
 
 
 class Host(Protocol):

@@ -70,6 +70,8 @@ def check_item(item: NewItem) -> int:
         raise ValueError("its ttl must be 1 ms to 366 days")
     if item.max_age is not None and (item.ttl is not None or not 1 <= convert.seconds(item.max_age) <= _MAX_AHEAD):
         raise ValueError("its max_age must be 1 s to 366 days, and it cannot have a ttl too")
+    if any(convert.seconds(time or 0) > _MAX_AHEAD for time in (item.keep_key, item.key_window)):
+        raise ValueError("its keep_keys and key_window can be up to 366 days")
     if len(item.key_scope.encode()) > _MAX_NAME:
         raise ValueError(f"its key_scope can have {_MAX_NAME} bytes")
     if item.replace and not item.key:

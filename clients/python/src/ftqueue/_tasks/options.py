@@ -39,11 +39,13 @@ def _is(kind: type) -> Callable[[Any], bool]:
 
 _TAKES: dict[str, tuple[Callable[[Any], bool], str]] = {
     **dict.fromkeys(("time_limit", "keep_result", "delay", "ttl", "max_age"), (_is_time, "seconds or a timedelta")),
+    **dict.fromkeys(("keep_keys", "key_window"), (_is_time, "seconds or a timedelta")),
     **dict.fromkeys(("queue", "key", "group", "cron"), (_is(str), "a str")),
     **dict.fromkeys(("topics", "batch_queues"), (_is(Iterable), "a str, or a list of them")),
     "max_attempts": (_is(Number), "an int"),
     "priority": (_is(SupportsIndex), "an int"),
     "replace": (_is(SupportsIndex), "True or False"),
+    "undoes": (_is(bool), "True or False"),
     "due_time": (_is(datetime), "a datetime with a time zone"),
     "headers": (_are_headers, "a mapping of str to str"),
     "on_failure": (callable, "a function"),
@@ -85,11 +87,20 @@ def check_due(item: NewItem, max_age_of_queue: Seconds | None = None) -> None:
             raise Mistake(f"it would be removed before it is due: shorten its delay, or raise {whose} max_age")
 
 
+def kept_keys(options: Mapping[str, Any]) -> dict[str, Any]:
+    """The fields of `NewItem` for the options of a task, or for the settings of a queue."""
+    fields = {"keep_key": options.get("keep_keys"), "key_window": options.get("key_window")}
+    return {name: time for name, time in fields.items() if time}
+
+
 def check_for_events(options: Mapping[str, object], task: str) -> None:
     """Raises `ValueError` for an option of a subscriber that its events would go without."""
     for name in ("key", "group", "replace"):
         if options.get(name):
             raise ValueError(f"the {name} of the task {task} cannot hold for events: give it to publish instead")
+    for name in ("keep_keys", "key_window"):
+        if options.get(name):
+            raise ValueError(f"the {name} of the task {task} cannot hold for events: give it to app.queue instead")
     if options.get("on_failure"):
         cure = "let it pass the work by job.then to a task without topics, and give that one the on_failure"
         raise ValueError(f"the on_failure of the task {task} cannot run for events: {cure}")

@@ -37,25 +37,24 @@ class Subscriber:
         except Denied:
             return self._without_reading()
 
-    def to_change(self, key: str, *, one_job: bool = False) -> Steps[list[str]]:
-        """The scopes of its jobs with this key. With `one_job`, only that of the job that is not dead."""
+    def to_change(self, key: str) -> Steps[list[str]]:
+        """The scopes of its jobs and dead letters with this key, in the order in which a signal must try them."""
         try:
-            jobs = [job for job in (yield from self._all(key)) if self.sees(job)]
+            jobs = yield from self._all(key)
         except Denied:
             return self._without_reading()
-        if one_job and (live := [job for job in jobs if job.state != "dead"]):
-            if len(live) > 1:
-                # The cluster then refuses the call as ambiguous.
-                return [""]
-            jobs = live
-        return list(dict.fromkeys(job.key_scope or self.own for job in jobs)) or [self.own]
+        for place in (yield from find.dead_queues(self.session, self.queue)):
+            with contextlib.suppress(Denied, NotFound):
+                letters = Filter(key=key, source=self.queue)
+                jobs += reversed((yield from find.find_items(self.session, place, letters, limit=None)))
+        scopes = [job.key_scope or self.own for job in jobs if self._sees(job)]
+        return list(dict.fromkeys([*scopes, *self._known()]))
 
     def to_repeat(self, key: str) -> Steps[list[str]]:
-        """An idempotency key counts only within a scope. So such a signal names none, unless it could only go astray."""
+        """An idempotency key counts only within a scope. So such a signal names none, unless it would go astray."""
         with contextlib.suppress(Denied):
-            live = [job for job in (yield from self._all(key)) if job.state != "dead"]
-            if live and not any(self.sees(job) for job in live):
-                return [self.own]
+            if (jobs := (yield from self._all(key))) and not self._sees(jobs[0]):
+                return (yield from self.to_change(key))
         return [""]
 
     def _known(self) -> list[str]:
@@ -65,15 +64,16 @@ class Subscriber:
         """A change needs no permission `read`. But only the jobs can tell which topics a pattern has matched."""
         return [""] if any(it.endswith("*") for it in self.patterns) else self._known()
 
-    def sees(self, job: Item) -> bool:
+    def _sees(self, job: Item) -> bool:
         return job.key_scope in ("", self.own) or bool(
             job.topic and any(matches(it, job.topic) for it in self.patterns)
         )
 
     def _all(self, key: str) -> Steps[list[Item]]:
-        """The newest is first."""
+        """First the live jobs from the oldest on, then the dead ones from the newest on."""
         with contextlib.suppress(NotFound):
-            return list(reversed((yield from find.find_items(self.session, self.queue, Filter(key=key), limit=None))))
+            jobs = yield from find.find_items(self.session, self.queue, Filter(key=key), limit=None)
+            return sorted(jobs, key=lambda job: (True, -job.id) if job.state == "dead" else (False, job.id))
         return []
 
 

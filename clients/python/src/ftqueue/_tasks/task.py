@@ -29,20 +29,20 @@ from .._flows.values import BATCH, Joined
 from .._json.hints import signature_of
 from .._json.notes import to_text
 from .._json.write import write
-from .._plain import convert, find, flows, letters, pb, queues
+from .._plain import convert, flows, pb, queues
 from .._plain.items import push
 from .._plain.status import JobStatus, look_up, status_of
 from .._plain.steps import Steps, run, run_async
 from ..client import AsyncClient, Client
 from ..errors import Error, Full, NotFound
-from ..values import Failure, Filter, Item, ItemOptions, NewItem, Seconds
+from ..values import Failure, ItemOptions, NewItem, Seconds
 from . import limits, parts, templates, transaction
 from .arguments import HEADER, Codec, ReturnCodec, note_defaults, passed_on
 from .declared import Declared
 from .hooks import Hook, Send, around_send, has_hooks, store_once
 from .job import Job
 from .lifespan import Lifespan
-from .options import Mistake, WrongType, check_due, check_for_events, check_names, check_plain, check_types
+from .options import Mistake, WrongType, check_due, check_for_events, check_names, check_plain, check_types, kept_keys
 from .signature import Binder, check_ran, signature_without_job
 from .subscriber import Subscriber, in_first
 
@@ -64,7 +64,8 @@ class TaskOptions(ItemOptions, total=False):
     object whose `repr` hides a field or shows an address. So it does for None, if that is the whole key and not the
     default. `{name!s}` or a format, as in `{at:%F}`, accepts the text as it is.
 
-    A task with `topics` cannot have `key`, `group`, `replace` or `on_failure`, because its events would go without them.
+    A task with `topics` cannot have `key`, `group`, `replace`, `keep_keys`, `key_window` or `on_failure`, because its
+    events would go without them.
     """
 
     name: str
@@ -86,6 +87,13 @@ class TaskOptions(ItemOptions, total=False):
     """Queues in which its batches can start any job, with the worker's permissions. See `Task.after`."""
     on_failure: Callable[[Job, Failure, dict[str, Any]], object] | None
     """Runs as a job of its own after each death of a job of this task. It gets that job's arguments by name."""
+    undoes: bool | None
+    """Whether `on_failure` undoes the job's steps and children. After it, a retry starts again with True, and resumes with
+    False. Without this option, such a job stays dead until a retry chooses."""
+    keep_keys: Seconds | None
+    """As the queue's setting, but for this task. It holds only in a queue that has neither that nor `key_window`."""
+    key_window: Seconds | None
+    """Likewise. Give only one of the two."""
 
 
 class _HasFunction(Protocol[F_co]):
@@ -138,6 +146,11 @@ class Task(Generic[P]):
         if self.topics:
             check_for_events(options, self.name)
         self.keep_result = 0.0
+        self.undoes = options.get("undoes")
+        self._has_handler = options.get("on_failure") is not None
+        self._kept_keys = kept_keys(options)
+        if len(self._kept_keys) > 1:
+            raise ValueError(f"the task {self.name} cannot have both keep_keys and key_window")
         self.__doc__ = function.__doc__
         self._app = app
         self._binder = Binder(signature_without_job(function, self.name))
@@ -239,7 +252,7 @@ class Task(Generic[P]):
         Inside a transaction of Django, it returns False, and sends after the commit.
 
         Args:
-            job: Its id, or its key.
+            job: Its id, or its key. A job that has failed keeps the signal for its retry.
         """
         return run(self._signal(job, name, value, request_id))
 
@@ -250,12 +263,12 @@ class Task(Generic[P]):
         return await run_async(self._signal(job, name, value, request_id))
 
     def cancel(self, id: int | None = None, *, key: str | None = None, with_children: bool = True) -> int:
-        """Cancels the job with this id, or all with this key. Returns how many jobs that were: 0 if none is left.
+        """Cancels the job with this id, or all with this key, and their descendants. Returns how many jobs that were.
 
-        A dead job that has failed becomes cancelled too. So does a ready dead letter, if the caller may read and manage it.
+        That is 0 if this task has no such job. A job that has failed becomes cancelled too, also as a dead letter.
 
         Args:
-            with_children: Also their descendants, as `Client.cancel_flow` does. Otherwise those go on.
+            with_children: It has no effect: children always end with their parent.
         """
         return run(self._cancel(id, key, with_children))
 
@@ -263,17 +276,22 @@ class Task(Generic[P]):
         """`cancel` for asyncio."""
         return await run_async(self._cancel(id, key, with_children))
 
-    def retry(self, id: int | None = None, *, key: str | None = None, from_start: bool = False) -> int:
+    def retry(
+        self, id: int | None = None, *, key: str | None = None, from_start: bool = False, resume: bool = False
+    ) -> int:
         """`Client.retry_flow` for a job of this task.
 
         Raises:
-            ftqueue.Error: With the reason `KEY_USED`, a job stays dead because another one has used its key since.
+            ftqueue.Error: A job stays dead, and the message says why. The reason is `KEY_USED` if another job has used
+                its key since, and otherwise `LEFT_DEAD`.
         """
-        return run(self._retry(id, key, from_start))
+        return run(self._retry(id, key, from_start, resume))
 
-    async def retry_async(self, id: int | None = None, *, key: str | None = None, from_start: bool = False) -> int:
+    async def retry_async(
+        self, id: int | None = None, *, key: str | None = None, from_start: bool = False, resume: bool = False
+    ) -> int:
         """`retry` for asyncio."""
-        return await run_async(self._retry(id, key, from_start))
+        return await run_async(self._retry(id, key, from_start, resume))
 
     def send(self, /, *args: P.args, **kwargs: P.kwargs) -> int | None:
         """Stores an item for a worker. Returns its id, or None if it was skipped because of its key.
@@ -374,24 +392,29 @@ class Task(Generic[P]):
             return (yield from look(subscriber, key))
         return [self._scope]
 
-    def _retry(self, id: int | None, key: str | None, from_start: bool) -> Steps[int]:
+    def _retry(self, id: int | None, key: str | None, from_start: bool, resume: bool) -> Steps[int]:
         session, key = self._app.client._session, self._stored(key)
-        scopes = yield from self._scopes(id, key, Subscriber.to_retry)
-        retried, skipped = yield from in_first(
-            scopes, lambda scope: flows.retry(session, self.queue, flows.which(id, key, scope), from_start)
+        retried, left = yield from in_first(
+            (yield from self._scopes(id, key, Subscriber.to_retry)),
+            lambda scope: flows.retry(session, self.queue, flows.which(id, key, scope, self.name), from_start, resume),
         )
-        if skipped:
-            why = queues.why_skipped(self.queue, skipped)
+        if left:
+            for_key = any(it.reason in (it.REASON_KEY_USED, it.REASON_OUTDATED) for it in left)
             raise Error(
-                why, code="FAILED_PRECONDITION", reason="KEY_USED", outcome="unknown" if retried else "executed"
+                "; ".join(queues.why_dead(self.queue, left)),
+                code="FAILED_PRECONDITION",
+                reason="KEY_USED" if for_key else "LEFT_DEAD",
+                outcome="unknown" if retried else "executed",
             )
         return retried
 
     def _signal(self, job: int | str | None, name: str, value: object, request_id: str | None) -> Steps[bool]:
         id, key = (None, self._stored(job)) if isinstance(job, str) else (job, None)
         body = to_text(write(value)[0]).encode(errors="backslashreplace")
-        send = partial(flows.send_signal, self._app.client._session, self.queue, id, name, body, key=key)
-        look = Subscriber.to_repeat if request_id else partial(Subscriber.to_change, one_job=True)
+        send = partial(
+            flows.send_signal, self._app.client._session, self.queue, id, name, body, key=key, task=self.name
+        )
+        look = Subscriber.to_repeat if request_id else Subscriber.to_change
 
         def deliver() -> Steps[bool]:
             scopes = yield from self._scopes(id, key, look)
@@ -405,26 +428,15 @@ class Task(Generic[P]):
         return False
 
     def _cancel(self, id: int | None, key: str | None, with_children: bool) -> Steps[int]:
-        key, cancelled = self._stored(key), 0
+        if not with_children:
+            self._warn("%s.cancel ignores with_children=False: children always end with their parent", self.name)
+        session, key, cancelled = self._app.client._session, self._stored(key), 0
         for scope in (yield from self._scopes(id, key, Subscriber.to_change)):
-            cancelled += yield from self._cancel_in(scope, id, key, with_children)
-        if cancelled and not key:
-            return cancelled
-        session, scope, subscriber = self._app.client._session, self._scope if key else "", self._subscriber
-        sees = subscriber.sees if subscriber and key else lambda job: not scope or job.key_scope in ("", scope)
-        return cancelled + (yield from letters.cancel(session, self.queue, id, key, scope, sees))
-
-    def _cancel_in(self, scope: str, id: int | None, key: str | None, with_children: bool) -> Steps[int]:
-        session, which, jobs = self._app.client._session, flows.which(id, key, scope), list[Item]()
-        with contextlib.suppress(NotFound):
-            if with_children:
-                return (yield from flows.cancel_flow(session, self.queue, **which))
-            if id is None:
-                jobs = yield from find.find_items(session, self.queue, Filter(key=key), limit=None)
-                jobs = [job for job in jobs if not scope or job.key_scope in ("", scope)]
-            ids = (yield from letters.current(session, self.queue, jobs, scope)) if id is None else [id]
-            return (yield from find.change_items(session, self.queue, "cancel", ids))
-        return 0
+            with contextlib.suppress(NotFound):
+                cancelled += yield from flows.cancel_flow(
+                    session, self.queue, id, key=key, key_scope=scope, task=self.name
+                )
+        return cancelled
 
     def _send(self, items: list[NewItem]) -> list[int | None]:
         return self._push_at_commit(items) if transaction.is_open() else self._push(items)
@@ -542,6 +554,7 @@ class Task(Generic[P]):
         options = (self._filled_templates(arguments, checked) if self._templates else {}) | self._options
         if key := options.get("key"):
             options["key"], options["key_scope"] = limits.shortened(key), self._scope
+            options |= self._kept_keys or kept_keys(self._app._declared.settings.get(self.queue, {}))
         if group := options.get("group"):
             options["group"] = limits.shortened(group)
         # The cluster refuses a repeat that differs from the first request, and a deploy can change a default.
@@ -550,7 +563,7 @@ class Task(Generic[P]):
             body, typed = batch.write(self._batch, body, notes_defaults=notes_defaults), typed | {BATCH: "1"}
         given = passed_on(options["headers"]) if "headers" in options else {}
         options["headers"] = {**given, **typed, HEADER: self.name}
-        item = NewItem(body, **options)
+        item = NewItem(body, on_failure=self._has_handler, **options)
         if checked and self._options:
             self._check_options(item, arguments)
         return note_defaults(item, arguments) if typed and notes_defaults else item
@@ -587,7 +600,7 @@ class Task(Generic[P]):
         options["headers"] = {**options.get("headers", {}), HEADER: self.name}
         try:
             limits.check_name("queue", self.queue)
-            limits.check_item(item := NewItem(b"", **options))
+            limits.check_item(item := NewItem(b"", **options, **self._kept_keys))
             check_plain(options, ())
             check_due(item)
         except ValueError as error:
