@@ -11,7 +11,7 @@ mod test_tools;
 use ftqueue::testing::Dropped;
 
 use crate::run::{Run, run};
-use crate::targets::{chunks, datagram, liar, operations, seal};
+use crate::targets::{chunks, datagram, jobs, liar, operations, seal};
 
 #[test]
 fn what_is_decoded_has_one_encoding_and_little_memory() {
@@ -37,7 +37,34 @@ fn what_was_changed_is_not_opened() {
 #[test]
 fn operations_have_one_encoding_and_little_memory() {
     run(&Run { target: "operations", feed: operations::feed, random: 4_000, longest: 1_400 })
-        .must_reach(&["read", "refused"]);
+        .must_reach(&[
+            "read",
+            "refused",
+            "move with a way",
+            "resume",
+            "undoes",
+            "options of a task",
+        ]);
+}
+
+#[test]
+fn any_calls_keep_the_invariants_also_across_snapshots() {
+    run(&Run { target: "jobs", feed: jobs::feed, random: 1_000, longest: 2_000 }).must_reach(&[
+        "move with a way",
+        "resume",
+        "undoes",
+        "options of a task",
+        "snapshot of a job that waits for its key",
+        "snapshot of an unsettled job",
+        "snapshot of a child that ended with its parent",
+        "snapshot of a job that leaves",
+        "snapshot of a retry",
+        "snapshot of a firing",
+        "snapshot of a letter that has returned",
+        "snapshot of an outdated job",
+        "damage read",
+        "damage refused",
+    ]);
 }
 
 /// All deep paths are reached, except those that need thousands of messages or a member that was silent for long.

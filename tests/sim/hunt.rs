@@ -5,12 +5,12 @@ use std::sync::Mutex;
 use ftqueue::testing::PlantedBug;
 
 use crate::options::{
-    EVERY_SIZE_FROM, HUNTS_FROM, MILLISECOND, Options, seed_with_changes, seed_with_short_slices,
-    seed_with_slow_replica,
+    EVERY_SIZE_FROM, HUNTS_FROM, LifeCycle, MILLISECOND, Options, seed_with_changes,
+    seed_with_short_slices, seed_with_slow_replica,
 };
 use crate::probes::Probes;
 use crate::threads::{each_on_all_cores, panic_of};
-use crate::world::{EarlyEnd, Report, SCRIPTS, World, run_bulk};
+use crate::world::{EarlyEnd, Report, SCRIPTS, World, run_bulk, run_cascade};
 
 /// How many seeds a full run has.
 const RUNS: u64 = 2_000;
@@ -30,6 +30,8 @@ const LARGE_CLUSTERS: u64 = 40;
 const ENOUGH: (u64, u64) = (RUNS, 10_000);
 /// A long hunt goes on until so many have failed: a night is to find more than one.
 const MOST_FAILED: usize = 20;
+/// What can judge the answers of a run, to its end.
+const JUDGES: [&str; 3] = ["judged_by_model", "judged_by_model_before_rise", "judged_by_replay"];
 
 /// Runs a seed; when a check fails, gives what it said.
 pub(crate) fn run(seed: u64, planted: Option<PlantedBug>) -> Result<Report, String> {
@@ -186,7 +188,9 @@ fn seeds_that_once_failed() {
     for line in kept {
         let seed = line.split_whitespace().next().and_then(|seed| seed.parse().ok());
         let seed = seed.unwrap_or_else(|| panic!("no seed: {line}"));
-        if let Err(said) = run(seed, None) {
+        // None of them held the upgrade when it failed.
+        let options = Options::of_seed(seed).under(LifeCycle::Present);
+        if let Err(said) = panic_of(|| World::new(options, None).run()) {
             panic!("seed {line} fails again: {said}");
         }
     }
@@ -295,11 +299,13 @@ fn jobs() {
         "commit_refused",
         "group_in_order",
         "group_waited_its_turn",
+        "job_waited_for_key",
         "push_skipped",
         "rate_reached",
         "schedule_fired",
         "schedule_fired_again",
     ]);
+    total.assert_taken(&JUDGES);
 }
 
 /// No group exceeds its rate in true time, beside all other faults.
@@ -331,6 +337,7 @@ fn topics() {
         "publication_dropped",
         "publication_refused",
     ]);
+    total.assert_taken(&JUDGES);
 }
 
 /// Pushes are retried under one-time names, items die into other queues and are moved back, and workers take runs and report
@@ -354,6 +361,7 @@ fn sqs() {
         "run_handed_out",
         "skipped_in_window",
     ]);
+    total.assert_taken(&JUDGES);
 }
 
 /// Workers run parents, nested children and siblings, while an operator disturbs them and replicas lose processes and disks.
@@ -393,12 +401,35 @@ fn flows() {
         "copies_taken",
         "body_read_for_answer",
         "configuration_in_force",
+        "judged_by_model_before_rise",
+        "judged_by_replay",
+        "child_ended_with_parent",
+        "child_returned_with_parent",
+        "removal_waits",
+        "handler_of_cancel",
+        "handler_delivered",
+        "flow_restarted",
+        "crash_during_cancel",
+        "crash_during_retry",
+        "snapshot_during_cancel",
+        "snapshot_during_retry",
+        "rise_during_cancel",
+        "rise_during_retry",
     ];
     println!("with flows:");
     for path in paths {
         println!("  {path}: {} seeds, {} times", total.reached.of(path), total.taken.of(path));
     }
     total.assert_taken(&paths);
+}
+
+/// Cancels, retries and removals of a wide flow outlast snapshots, crashes, lost disks and the rise of the level.
+#[test]
+fn cascades() {
+    let total = run_all(20, |seed| Some(run_cascade(seed)));
+    for path in ["snapshot_during_cancel", "snapshot_during_retry"] {
+        assert!(total.reached.of(path) > 0, "no seed took this path: {path}");
+    }
 }
 
 #[test]
@@ -419,27 +450,34 @@ fn jobs_that_once_failed() {
         202_612_260_002_889,
         202_701_030_300_405,
     ] {
-        World::new(Options::of_seed(seed).with_jobs(), None).run();
+        // Under the rules that they failed with, they take the same course.
+        World::new(Options::of_seed(seed).with_jobs().under(LifeCycle::Frozen), None).run();
     }
+}
+
+/// A seed of [`flows`] as it was before those had failure handlers.
+fn flows_of_old(seed: u64, life_cycle: LifeCycle) -> Options {
+    Options { handlers: false, ..Options::of_flows(seed).under(life_cycle) }
 }
 
 /// A parent is cancelled, and replaced before it has stopped. No retry runs it.
 #[test]
 fn a_replaced_parent_stays_dead() {
-    World::new(Options::of_flows(202_701_040_130_061), None).run();
+    World::new(flows_of_old(202_701_040_130_061, LifeCycle::Frozen), None).run();
 }
 
 /// All replicas crash just after the first start, when the level has risen only part of the way.
 #[test]
 fn a_new_cluster_sets_no_limit_before_its_level() {
-    World::new(Options::of_flows(202_701_040_122_607), None).run();
+    World::new(flows_of_old(202_701_040_122_607, LifeCycle::Present), None).run();
 }
 
 /// The power fails during `recover --accept-loss`, and the end of the log that was set aside had never been synced.
 #[test]
 fn an_interrupted_recovery_keeps_what_it_has_read() {
     // This seed reaches that only without the entries of the level and the limit.
-    let options = Options { opens: false, ..Options::of_seed(202_701_041_300_381) };
+    let options =
+        Options { opens: false, ..Options::of_seed(202_701_041_300_381).under(LifeCycle::Present) };
     let run = World::new(options.with_lost_majority(), None).run();
     assert!(run.probes.of("loss_accepted_in_part") > 0);
 }
@@ -447,13 +485,17 @@ fn an_interrupted_recovery_keeps_what_it_has_read() {
 /// The only replica's disk takes 5 s for each sync.
 #[test]
 fn workers_finish_on_a_very_slow_disk() {
-    World::new(Options::of_seed(202_701_040_201_700).with_workers(), None).run();
+    World::new(
+        Options::of_seed(202_701_040_201_700).with_workers().under(LifeCycle::Present),
+        None,
+    )
+    .run();
 }
 
 /// A job saves its first long checkpoint at a replica whose file system does not tell its size.
 #[test]
 fn a_first_checkpoint_fits_a_disk_of_unknown_size() {
-    let options = Options::of_flows(202_701_020_062_892);
+    let options = flows_of_old(202_701_020_062_892, LifeCycle::Present);
     assert!(World::new(options, None).run().probes.of("saved") > 0);
 }
 

@@ -1,8 +1,8 @@
 //! What producers, workers and operators ask in runs with times, priorities, groups and keys.
 
 use ftqueue::testing::work::{
-    Batch, By, Content, ItemOptions, JobOp, Occurrence, ReceiveExtras, Schedule, SettingChanges,
-    Which,
+    Batch, By, Content, ItemAction, ItemOptions, JobOp, Occurrence, ReceiveExtras, Schedule,
+    SettingChanges, State, Which,
 };
 
 use crate::random::Random;
@@ -114,4 +114,27 @@ pub(crate) fn commit(random: &mut Random, time: u64, acks: Vec<u64>) -> JobOp {
 /// Each receive has a worker's name of its own, by which its operations are found in the order.
 pub(crate) fn extras(call: usize, acks: Vec<u64>) -> ReceiveExtras {
     ReceiveExtras { acks, worker: Some(format!("call {call}").into()), ..Default::default() }
+}
+
+/// Takes out of a call what the life cycle of 0.7.0 has changed: keys, cancels of leased jobs, and retries without ids.
+pub(crate) fn avoid_life_cycle(work: &mut JobOp) {
+    let items: Vec<&mut Content> = match work {
+        JobOp::Push { items, .. } => items.iter_mut().collect(),
+        JobOp::Commit { pushes, .. } => pushes.iter_mut().flat_map(|it| &mut it.items).collect(),
+        JobOp::Publish { pushes, publications, .. } => {
+            let published = publications.iter_mut().flat_map(|it| &mut it.items);
+            pushes.iter_mut().flat_map(|it| &mut it.items).chain(published).collect()
+        }
+        JobOp::SetSchedule { schedule, .. } => vec![&mut schedule.item],
+        JobOp::Change { action: ItemAction::Cancel, selection, .. } => {
+            selection.states = [State::Ready, State::Delayed, State::Dead].into_iter().collect();
+            return;
+        }
+        JobOp::Retry { ids, .. } => return *ids = (1..=100).collect(),
+        _ => return,
+    };
+    for item in items {
+        let options = ItemOptions { key: None, replace: None, ..item.options() };
+        *item = Content::with_options(item.push_time(), &options, item.headers(), item.body());
+    }
 }

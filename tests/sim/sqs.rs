@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use ftqueue::testing::work::{
-    Content, Item, ItemOptions, JobOp, Released, Report, SettingChanges, TextChanges,
+    Content, Item, ItemOptions, JobOp, Released, Report, SettingChanges, TextChanges, Way,
 };
 use ftqueue::testing::{Condition, Terms};
 
@@ -56,7 +56,14 @@ impl Sqs {
                 let from = self.random.pick(&[DEAD, DEAD, name]);
                 let ids = (1..80).filter(|_| self.random.per_mille(500)).collect();
                 let to = Some(self.random.pick(&QUEUES).into());
-                JobOp::Move { queue: from.into(), to, ids, time, is_trusted: true }
+                JobOp::Move {
+                    queue: from.into(),
+                    to,
+                    ids,
+                    time,
+                    is_trusted: true,
+                    way: Way::ByTask,
+                }
             }
             11 => JobOp::GetQueue { queue: name.into() },
             12 => JobOp::FreeOldestKeys { queue: name.into() },

@@ -7,9 +7,9 @@ use ftqueue::testing::work::{
     Content, Item, ItemAction, JobOp, JobReply, Released, Report, Save, SettingChanges, State,
     Which, limits,
 };
-use ftqueue::testing::{Executed, Reply, RequestName, Terms};
+use ftqueue::testing::{Executed, Queues, Reply, RequestName, Terms};
 
-use crate::flows::{self, Flows};
+use crate::flows::{self, Flows, Seen};
 use crate::jobs;
 use crate::options::{Backlog, MILLISECOND, SECOND};
 use crate::random::Random;
@@ -98,6 +98,8 @@ pub(crate) struct Workers {
     /// In runs with flows, these callers take the place of the actors.
     flows: Option<Flows>,
     snoozes: bool,
+    /// Whether they leave out all that the life cycle of 0.7.0 has changed.
+    avoids_life_cycle: bool,
     /// Only in some runs, because the memory of names shifts the seeds in `seeds.txt` and `planted.txt`.
     has_tasks: bool,
     /// Whether the workers ask for no jobs for now.
@@ -128,6 +130,7 @@ impl Workers {
             sqs: None,
             flows: None,
             snoozes: false,
+            avoids_life_cycle: false,
             has_tasks: seed % 7 < 2,
             are_away: false,
             began: false,
@@ -153,6 +156,10 @@ impl Workers {
 
     pub(crate) fn with_snoozes(self, snoozes: bool) -> Self {
         Self { snoozes, ..self }
+    }
+
+    pub(crate) fn avoiding_life_cycle(self, avoids_life_cycle: bool) -> Self {
+        Self { avoids_life_cycle, ..self }
     }
 
     /// Whether the faults must not end yet, although the seven calls have.
@@ -224,16 +231,19 @@ impl Workers {
     }
 
     /// A caller's next call, as an index into `calls`. `healed`: the faults have ended, and these replicas are healthy.
+    /// `state` is that of some running replica.
     pub(crate) fn invoke(
         &mut self,
         (now, time_of_day): (u64, u64),
         index: usize,
         healed: Option<&[usize]>,
+        state: Option<&Queues>,
     ) -> Option<usize> {
         let random = &mut self.random;
         let all: Vec<usize> = (0..self.replicas).collect();
         if let Some(flows) = &mut self.flows {
-            let (work, name) = flows.next(index, time_of_day, healed.is_some(), &self.calls)?;
+            let seen = Seen { time: time_of_day, healed: healed.is_some(), state };
+            let (work, name) = flows.next(index, seen, &self.calls)?;
             let wait = matches!(work, JobOp::Receive { .. }).then_some(SECOND / 2);
             let node = random.pick(healed.unwrap_or(&all));
             // After a short deadline, the next try can overtake this one.
@@ -338,6 +348,9 @@ impl Workers {
         };
         if let Some(sqs) = sqs.filter(|_| index >= PRODUCERS) {
             terms = sqs.vary_work(&mut work, time_of_day);
+        }
+        if self.avoids_life_cycle {
+            jobs::avoid_life_cycle(&mut work);
         }
         let node = random.pick(healed.unwrap_or(&all));
         // A disk can stay so slow that a sync takes 5 s, and the jobs must still end.
@@ -490,7 +503,16 @@ pub(crate) fn check_leases(calls: &[WorkCall]) {
     let mut other_ends: BTreeSet<u64> = BTreeSet::new();
     // The same by queue and id.
     let mut ended_by_id: BTreeSet<(String, u64)> = BTreeSet::new();
+    // When a worker first said that it is done with a lease. For a child that was cancelled with its parent, that
+    // ends the lease but not the job.
+    let mut acked_at: BTreeMap<u64, u64> = BTreeMap::new();
     for call in calls {
+        if !matches!(call.work, JobOp::Save(_) | JobOp::ListResults { .. }) {
+            call.work
+                .leases()
+                .iter()
+                .for_each(|it| _ = acked_at.entry(*it).or_insert(call.invoked));
+        }
         match (&call.work, &call.outcome) {
             (
                 _,
@@ -533,7 +555,9 @@ pub(crate) fn check_leases(calls: &[WorkCall]) {
         let key = (item.queue.to_string(), item.id);
         let was_ended = ended_by_id.contains(&key);
         if let Some((first, before)) = last.insert(key, (call, item)) {
-            let released = was_ended || other_ends.contains(&before.lease);
+            let has_stopped = item.flow.as_ref().is_some_and(|it| it.parent.is_some())
+                && acked_at.get(&before.lease).is_some_and(|at| *at <= call.returned);
+            let released = was_ended || has_stopped || other_ends.contains(&before.lease);
             let lasted = call.returned.saturating_sub(first.sent.max(first.invoked));
             assert!(
                 released || lasted >= before.time_left.as_nanos() as u64 * 99 / 100,

@@ -3,6 +3,7 @@
 pub(crate) mod chunks;
 pub(crate) mod datagram;
 mod files;
+pub(crate) mod jobs;
 pub(crate) mod liar;
 pub(crate) mod operations;
 pub(crate) mod plausible;

@@ -1,17 +1,17 @@
-//! Checks answers against the order that the replicas agreed on. A sequential model replays the order, and every answer must
-//! match the model's at its sequence.
+//! Checks answers against the order that the replicas agreed on. A judge replays the order, and every answer must match the
+//! judge's at its sequence.
 
 use std::collections::{BTreeMap, HashMap};
 
 use ftqueue::testing::{
-    Answer, Body, Command, Entry, Executed, IntegerOp, InternalOp, Level, Member, Operation,
-    Rejection, Reply, RequestName, decode_operations,
+    Answer, Body, Command, Entry, Executed, IntegerOp, InternalOp, Level, Limits, Member,
+    Operation, Rejection, Reply, RequestName, decode_operations,
 };
 
 use super::flows::check_flows;
 use super::history;
+use super::judge::Judge;
 use super::ledger::Ledger;
-use super::model::Model;
 use super::promises::Promises;
 use super::requests::{Asked, Due, Table, is_refusal};
 use super::times::{Receives, answer_due, check_expiries, check_times};
@@ -73,25 +73,21 @@ pub(super) fn operations(entries: &[Entry]) -> impl Iterator<Item = (&Entry, Ope
 }
 
 /// Replays the order.
-fn replay(entries: &[Entry], table: &mut Table) -> Vec<Place> {
-    let mut model = Model::default();
+fn replay(entries: &[Entry], table: &mut Table, limits: Limits) -> Vec<Place> {
+    let mut judge = Judge::new(limits);
     let mut places: Vec<Place> = Vec::new();
     let mut named: HashMap<RequestName, u64> = HashMap::new();
     for (_, operation) in operations(entries) {
         let sequence = places.len() as u64 + 1;
         let (asked, name) = (operation.command.clone(), operation.request.clone());
+        judge.follow(&operation);
         let (result, repeats) = match &operation.command {
-            Command::Internal(internal) => {
-                model.internal(internal);
-                continue;
-            }
-            Command::Configure(_) | Command::InForce(_) => continue,
-            Command::Job(work) => match name.as_ref().and_then(|name| named.get(name)) {
+            Command::Internal(_) | Command::Configure(_) | Command::InForce(_) => continue,
+            Command::Job(_) => match name.as_ref().and_then(|name| named.get(name)) {
                 Some(first) => (places[*first as usize - 1].result.clone(), Some(*first)),
                 None => {
                     named.extend(name.clone().map(|name| (name, sequence)));
-                    let (result, repeats) = model.call(work, operation.terms(), sequence);
-                    (result.map(Reply::Job), repeats)
+                    judge.call(&operation, sequence)
                 }
             },
             Command::Integer(action) => {
@@ -102,7 +98,7 @@ fn replay(entries: &[Entry], table: &mut Table) -> Vec<Place> {
                         if let Some(name) = &name {
                             table.executes(name, &operation, sequence);
                         }
-                        (model.act(*action).map(Reply::Integer), None)
+                        (judge.act(*action), None)
                     }
                     Due::Repeat(first) => (places[first as usize - 1].result.clone(), Some(first)),
                     Due::Refuse(rejection) => (Err(rejection), None),
@@ -111,7 +107,7 @@ fn replay(entries: &[Entry], table: &mut Table) -> Vec<Place> {
         };
         places.push(Place { asked, name, result, repeats });
     }
-    table.seen.extend(model.seen);
+    table.seen.extend(judge.into_seen());
     places
 }
 
@@ -271,7 +267,11 @@ pub(crate) fn check_answers(
         !options.opens || !has_early_call(ledger.entries()),
         "a new cluster took a call before its level and its limit"
     );
-    let places = replay(ledger.entries(), &mut table);
+    let places = replay(ledger.entries(), &mut table, options.limits);
+    assert!(
+        options.meets_life_cycle() || !table.seen.contains_key("judged_by_replay"),
+        "the model does not judge a run that the life cycle leaves as it was"
+    );
     if options.jobs.is_some() || options.topics && options.pushes > 0 {
         let mut promises = Promises::new(options.limits);
         for (entry, operation) in operations(ledger.entries()) {
@@ -284,7 +284,9 @@ pub(crate) fn check_answers(
         table.seen.extend(promises.seen);
     }
     if options.flows {
-        table.seen.insert("flow_finished", check_flows(ledger.entries(), options.limits));
+        for (name, count) in check_flows(ledger.entries(), options.limits) {
+            *table.seen.entry(name).or_default() += count;
+        }
     }
     if let Some(jobs) = &options.jobs {
         check_expiries(work, jobs);

@@ -4,6 +4,7 @@ mod answers;
 mod bodies;
 mod flows;
 pub(crate) mod history;
+mod judge;
 mod ledger;
 mod log;
 mod model;

@@ -12,6 +12,18 @@ use crate::random::Random;
 pub(crate) const QUEUES: [&str; 3] = ["pages", "chapters", "books"];
 /// Each root commits its result to this queue.
 pub(crate) const TOTALS: &str = "totals";
+/// In runs with failure handlers, half of the jobs have one of these tasks. Both have a handler.
+pub(super) const TASKS: [&str; 2] = ["undo", "note"];
+
+/// What the sender of a job knows.
+#[derive(Clone, Copy)]
+pub(super) struct Sending {
+    /// The true time.
+    pub(super) time: u64,
+    pub(super) has_tasks: bool,
+    /// Whether jobs can carry their tasks' options.
+    pub(super) has_risen: bool,
+}
 
 /// A job, by its name.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -32,6 +44,10 @@ impl Job {
 
     pub(crate) fn is_child_of(&self, other: &Self) -> bool {
         self.0.rsplit_once('/').is_some_and(|(parent, _)| parent == other.0)
+    }
+
+    pub(crate) fn descends_from(&self, other: &Self) -> bool {
+        self.0.strip_prefix(&other.0).is_some_and(|rest| rest.starts_with('/'))
     }
 
     pub(super) fn child(&self, number: u64) -> Self {
@@ -56,11 +72,17 @@ impl Job {
         self.random(3).below(1 << 32)
     }
 
-    /// The job as it is pushed at this true time. Parents and children can share a queue, a group or a key.
-    pub(super) fn batch(&self, time: u64) -> Batch {
+    /// The job as it is pushed. Parents and children can share a queue, a group or a key.
+    pub(super) fn batch(&self, Sending { time, has_tasks, has_risen }: Sending) -> Batch {
         let mut random = self.random(4);
         let key = random.per_mille(150).then(|| "key".into());
+        let mut of_task = self.random(5);
+        let task = (has_tasks && of_task.per_mille(500)).then(|| of_task.pick(&TASKS));
+        let mut carries = |often| task.is_some() && has_risen && of_task.per_mille(often);
         let options = ItemOptions {
+            on_failure: carries(700).then_some(true),
+            keep_key: (carries(300) && key.is_some()).then_some(1),
+            key_window: (carries(100) && key.is_some()).then_some(1),
             group: random.per_mille(150).then(|| "group".into()),
             replace: (key.is_some() && random.per_mille(500)).then_some(true),
             key,
@@ -71,7 +93,8 @@ impl Job {
         // Only the calendar may count for these.
         let time = if options.delay.or(options.ttl).is_some() { WRONG_TIME } else { time };
         let body = padded(&self.0, &mut random);
-        let items = vec![Content::with_options(time, &options, Vec::new(), body.as_bytes())];
+        let headers = Vec::from_iter(task.map(|task| ("task", task)));
+        let items = vec![Content::with_options(time, &options, headers, body.as_bytes())];
         Batch { queue: random.pick(&QUEUES).into(), items }
     }
 

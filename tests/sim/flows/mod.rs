@@ -1,16 +1,19 @@
 //! The callers in runs with flows: a sender, an operator, workers, and an echo that sends their old calls again.
 
+mod cascades;
 mod job;
 mod operator;
 mod worker;
 
 use ftqueue::testing::work::JobOp;
-use ftqueue::testing::{Reply, RequestName};
+use ftqueue::testing::{Level, Queues, Reply, RequestName};
 
+pub(crate) use self::cascades::{awaits_return, cascades, list};
+use self::job::Sending;
 pub(crate) use self::job::{Job, QUEUES, TOTALS, Tally};
 use self::operator::Operator;
 use self::worker::Worker;
-use crate::options::{MILLISECOND, SECOND};
+use crate::options::{MILLISECOND, Options, SECOND};
 use crate::random::Random;
 use crate::workers::WorkCall;
 use crate::workload::Outcome;
@@ -24,10 +27,22 @@ pub(crate) const CALLERS: usize = WORKERS + 3;
 
 type Request = (JobOp, Option<RequestName>);
 
+/// What a caller can know when it makes a call.
+#[derive(Clone, Copy)]
+pub(crate) struct Seen<'a> {
+    /// The true time.
+    pub(crate) time: u64,
+    /// Whether the faults have ended.
+    pub(crate) healed: bool,
+    /// That of some running replica, which can be behind. The API asks the called replica's for its level and for plans.
+    pub(crate) state: Option<&'a Queues>,
+}
+
 /// See the module.
 pub(crate) struct Flows {
     random: Random,
     unsent: usize,
+    has_handlers: bool,
     workers: [Worker; WORKERS],
     operator: Operator,
     /// What each caller repeats until it is answered.
@@ -38,12 +53,13 @@ pub(crate) struct Flows {
 }
 
 impl Flows {
-    /// The sender sends so many flows.
-    pub(crate) fn new(seed: u64, unsent: usize) -> Self {
-        let mut random = Random::new(seed ^ 0x666c_6f77_7300_0000);
+    pub(crate) fn new(options: &Options) -> Self {
+        let mut random = Random::new(options.seed ^ 0x666c_6f77_7300_0000);
         let mishaps = random.pick(&[0, 10, 30]);
-        let (workers, operator, open, resting) = Default::default();
-        Self { random, unsent, workers, operator, open, resting, mishaps }
+        let (workers, open, resting) = Default::default();
+        let (unsent, has_handlers, operator) =
+            (options.pushes, options.handlers, Operator::new(options));
+        Self { random, unsent, has_handlers, workers, operator, open, resting, mishaps }
     }
 
     pub(crate) fn are_sent(&self) -> bool {
@@ -54,16 +70,15 @@ impl Flows {
         self.resting == [true; CALLERS]
     }
 
-    /// A caller's next call at this true time, after all these calls. None if it rests from now on.
+    /// A caller's next call, after all these calls. None if it rests from now on.
     pub(crate) fn next(
         &mut self,
         caller: usize,
-        time: u64,
-        healed: bool,
+        seen: Seen<'_>,
         calls: &[WorkCall],
     ) -> Option<Request> {
         if self.open[caller].is_none() {
-            self.open[caller] = self.new_request(caller, time, healed, calls);
+            self.open[caller] = self.new_request(caller, seen, calls);
         }
         self.resting[caller] = self.open[caller].is_none();
         self.open[caller].clone()
@@ -72,22 +87,24 @@ impl Flows {
     fn new_request(
         &mut self,
         caller: usize,
-        time: u64,
-        healed: bool,
+        seen: Seen<'_>,
         calls: &[WorkCall],
     ) -> Option<Request> {
+        let (healed, risen) = (seen.healed, seen.state.filter(|it| it.level() >= Level::V0_7));
+        let sending =
+            Sending { time: seen.time, has_tasks: self.has_handlers, has_risen: risen.is_some() };
         let (clears, random) = (healed && self.are_sent(), &mut self.random);
         let work = match caller {
             _ if self.operator.is_done => return None,
             SENDER => {
                 self.unsent = self.unsent.checked_sub(1)?;
                 let root = Job::root(100 * random.below(10_000) + self.unsent as u64);
-                JobOp::Commit { acks: Vec::new(), pushes: vec![root.batch(time)] }
+                JobOp::Commit { acks: Vec::new(), pushes: vec![root.batch(sending)] }
             }
-            OPERATOR => self.operator.next(random, clears),
+            OPERATOR => self.operator.next(random, clears, risen),
             ECHO if healed => return None,
             ECHO => return Some(echo(random, calls)),
-            _ => self.workers[caller].next(random, time, healed),
+            _ => self.workers[caller].next(random, sending, healed),
         };
         // A worker's lease alone must make its commit count once.
         let is_commit = matches!(work, JobOp::Commit { .. } | JobOp::Finish { .. });

@@ -5,7 +5,7 @@ use ftqueue::testing::work::{
     Batch, Children, ForParents, Item, JobOp, JobReply, Progress, Released, Save, Whose,
 };
 
-use super::job::{Job, QUEUES, TOTALS, Tally};
+use super::job::{Job, QUEUES, Sending, TOTALS, Tally};
 use crate::random::Random;
 use crate::workers::WorkCall;
 
@@ -17,6 +17,8 @@ struct Attempt {
     /// Its children, once it has read all their results.
     children: Option<Children>,
     has_failed: bool,
+    /// Whether it is the failure handler of that job.
+    is_handler: bool,
 }
 
 impl Attempt {
@@ -26,16 +28,18 @@ impl Attempt {
         let first = Tally { sum: job.value(), ..Tally::default() };
         let tally = saved.checkpoint.as_ref().map_or(first, Tally::of);
         let children = (tally.started == 0).then(Children::default);
-        Self { job, lease: item.lease, version: saved.version, tally, children, has_failed: false }
+        let is_handler = item.flow.as_ref().is_some_and(|it| it.failure.is_some());
+        let (lease, version) = (item.lease, saved.version);
+        Self { job, lease, version, tally, children, has_failed: false, is_handler }
     }
 
     /// Whether its ack can share a commit.
     fn is_simple(&self) -> bool {
-        self.job.children() == 0 && self.job.sibling().is_none()
+        !self.is_handler && self.job.children() == 0 && self.job.sibling().is_none()
     }
 
     /// Starts some of the children that are left, if any.
-    fn save(&mut self, random: &mut Random, time: u64, wait: Option<u64>) -> JobOp {
+    fn save(&mut self, random: &mut Random, sending: Sending, wait: Option<u64>) -> JobOp {
         let (first, total) = (self.tally.started, self.job.children());
         self.tally.started = total.min(first + random.between(1, 4));
         self.version += 1;
@@ -45,7 +49,7 @@ impl Attempt {
             checkpoint: Some(self.tally.content(random)),
             progress: Some(Progress { done: self.tally.done, total }),
             children: (first..self.tally.started)
-                .map(|it| self.job.child(it).batch(time))
+                .map(|it| self.job.child(it).batch(sending))
                 .collect(),
             drop_results_through: random.pick(&[0, self.tally.read, self.tally.read]),
             wait,
@@ -60,8 +64,8 @@ impl Attempt {
 pub(super) struct Worker(Vec<Attempt>);
 
 impl Worker {
-    /// Its next call, at this true time. Once the faults have ended, it fails no attempt without a cause.
-    pub(super) fn next(&mut self, random: &mut Random, time: u64, healed: bool) -> JobOp {
+    /// Its next call. Once the faults have ended, it fails no attempt without a cause.
+    pub(super) fn next(&mut self, random: &mut Random, sending: Sending, healed: bool) -> JobOp {
         let Some(it) = self.0.first_mut() else {
             let mut queues = QUEUES.map(Into::into).to_vec();
             queues.rotate_left(random.below(3) as usize);
@@ -72,6 +76,9 @@ impl Worker {
         if it.has_failed || !healed && random.per_mille(failures) {
             let as_what = random.pick(&[Released::Dead, Released::Failed(Some(0))]);
             return JobOp::Release { leases: vec![it.lease], as_what, error: "broken".into() };
+        }
+        if it.is_handler {
+            return JobOp::Ack { leases: vec![it.lease] };
         }
         let wait = match it.children {
             None => {
@@ -84,12 +91,12 @@ impl Worker {
             // Sometimes it tries to finish too early.
             Some(children) if children.live > 0 && random.per_mille(800) => Some(0),
             Some(_) if random.per_mille(50) => None,
-            Some(_) => return self.finish(random, time),
+            Some(_) => return self.finish(random, sending),
         };
-        it.save(random, time, wait)
+        it.save(random, sending, wait)
     }
 
-    fn finish(&self, random: &mut Random, time: u64) -> JobOp {
+    fn finish(&self, random: &mut Random, sending: Sending) -> JobOp {
         let count = self.0.iter().take_while(|it| it.is_simple()).count();
         let (first, all) = (&self.0[0], &self.0[..count.max(1)]);
         let acks = all.iter().map(|it| it.lease).collect();
@@ -100,7 +107,7 @@ impl Worker {
         if count > 0 && random.per_mille(100) {
             return JobOp::Ack { leases: acks };
         }
-        let pushes = Vec::from_iter(first.job.sibling().map(|it| it.batch(time)));
+        let pushes = Vec::from_iter(first.job.sibling().map(|it| it.batch(sending)));
         let results = (0..).zip(all.iter().map(|it| it.tally.content(random))).collect();
         let for_parents = ForParents { results, siblings: pushes.len() as u8 };
         JobOp::Finish { acks, pushes, publications: Vec::new(), for_parents }

@@ -32,6 +32,7 @@ impl Options {
         let found = (SHORT_SLICES_FROM + 10_000 * number..).map(Self::of_seed).find(fits);
         Self {
             flows: true,
+            handlers: !number.is_multiple_of(3),
             pushes: FLOWS,
             clients: 0,
             operations: 0,
@@ -39,5 +40,6 @@ impl Options {
             sqs: false,
             ..found.expect("the seeds do not end")
         }
+        .with_drawn_life_cycle()
     }
 }

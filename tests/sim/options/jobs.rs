@@ -108,6 +108,7 @@ impl Options {
             pushes: 80,
             ..plain
         }
+        .with_drawn_life_cycle()
     }
 
     /// Such jobs on a local network without faults, with right clocks. In every third run the first member's clock is of no

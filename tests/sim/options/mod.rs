@@ -5,6 +5,7 @@ mod changes;
 mod faults;
 mod flows;
 mod jobs;
+mod life;
 mod slow;
 mod sqs;
 mod stalls;
@@ -17,6 +18,7 @@ pub(crate) use backlog::{Backlog, Keeping};
 pub(crate) use changes::seed_with_changes;
 pub(crate) use faults::{Broken, Cut, Fault, LinkFaults, Loss};
 pub(crate) use jobs::{Jobs, RIGHT_WITHIN};
+pub(crate) use life::LifeCycle;
 pub(crate) use slow::seed_with_slow_replica;
 use stalls::Stalls;
 use swarm::Swarm;
@@ -152,6 +154,9 @@ pub(crate) struct Options {
     pub(crate) sqs: bool,
     /// Whether each push starts a flow.
     pub(crate) flows: bool,
+    /// Whether some jobs of flows have failure handlers.
+    pub(crate) handlers: bool,
+    pub(crate) life_cycle: LifeCycle,
     /// Whether workers let jobs snooze.
     pub(crate) snoozes: bool,
     /// Whether queues of jobs get `rate_per_group`.
@@ -271,6 +276,8 @@ impl Options {
             topics: topics::has_topics(seed),
             sqs: sqs::has_sqs(seed),
             flows: false,
+            handlers: false,
+            life_cycle: LifeCycle::Present,
             hashing: Some(wide.pick(&[MILLISECOND, 20 * MILLISECOND, 200 * MILLISECOND])),
             differs: None,
             snoozes: false,
@@ -279,12 +286,14 @@ impl Options {
             wait_for_all: Vec::new(),
             not_upgraded: Vec::new(),
         };
-        stalls
+        let options = stalls
             .into_options(drawn)
             .with_drawn_changes()
             .with_faults_under_load()
             .with_drawn_backlog()
-            .with_drawn_slowness()
+            .with_drawn_slowness();
+        let has_keys_or_cancels = options.pushes > 0 && (options.topics || options.sqs);
+        if has_keys_or_cancels { options.with_drawn_life_cycle() } else { options }
     }
 
     /// The same, with all faults before the load ends. A later fault would test nothing, and many callers finish soon.
@@ -412,6 +421,8 @@ impl Options {
             topics: false,
             sqs: false,
             flows: false,
+            handlers: false,
+            life_cycle: LifeCycle::Present,
             hashing: None,
             differs: None,
             snoozes: false,
@@ -464,6 +475,10 @@ impl Options {
         let before = Self::before_upgrade(seed);
         let (operations, think) = (before.operations, before.think);
         let mut options = Self { operations, think, pushes: 500, ..before.with_jobs() };
+        if options.life_cycle != LifeCycle::Avoided {
+            // The upgrade itself decides when the level rises.
+            options.life_cycle = LifeCycle::Present;
+        }
         if let Some(jobs) = &mut options.jobs {
             jobs.clocks.fill(Default::default());
             jobs.is_wild = false;

@@ -138,7 +138,7 @@ fn a_group_keeps_its_turn_when_a_parent_leaves_a_child_in_it_even_after_its_leas
     let receive = JobOp::Receive { queues, most: 1, lease: Some(1), extras: Default::default() };
     for ticks in [0, 2] {
         let mut run = Run::new(0, 0, Default::default());
-        run.open(Level::HIGHEST);
+        run.open(Level::V0_6);
         for work in [push("a"), receive.clone(), save(1, job("audit", "a"), None), push("b")] {
             run.execute(work.into()).unwrap();
         }

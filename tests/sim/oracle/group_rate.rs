@@ -1,4 +1,4 @@
-//! The same runs in queues with `rate_per_group`. Those from seed 60 on have flows.
+//! The same runs in queues with `rate_per_group`. Those from seed 60 on have flows. Half of the others are at the highest level.
 
 use ftqueue::testing::RatedGroup;
 
@@ -37,7 +37,10 @@ fn groups_keep_their_rates_as_in_the_model() {
         println!("seed {seed}");
         let mut run = Run::new(seed, if seed < 60 { 0 } else { 300 }, seen);
         run.options[0] = 800;
-        run.open(Level::HIGHEST);
+        if seed < 60 && seed.is_multiple_of(2) {
+            run = run.at_highest_level();
+        }
+        run.open(run.level);
         QUEUES.into_iter().for_each(|queue| run.set_group_rate(queue.into(), 1));
         for _ in 0..400 {
             if let Some(count) = run.maybe(15, &[0, 1, 2, 3, 7]) {

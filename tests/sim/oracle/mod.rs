@@ -1,4 +1,6 @@
 //! The state machine alone, against the model: any operations in any order, with a snapshot now and then.
+//!
+//! The model knows the life cycle of 0.6.0. So runs with keys, flows or failure handlers stay at that level.
 
 mod flows;
 mod group_rate;
@@ -30,12 +32,17 @@ const TASKS: [&str; 4] = ["a", "b", "c", "(other)"];
 const QUEUES: [&str; 3] = ["7", "mail", "audit"];
 const STATES: [State; 4] = [State::Ready, State::Leased, State::Delayed, State::Dead];
 
+/// How often each kind of answer came.
+type Seen = BTreeMap<String, u64>;
+
 struct Run {
     random: Random,
     /// This one never begins with a snapshot.
     unbroken: Queues,
     restored: Queues,
     model: Model,
+    /// The level that it rises to.
+    level: Level,
     clock: u64,
     now: u64,
     leases: Vec<u64>,
@@ -53,12 +60,11 @@ struct Run {
     one_time: Vec<(Box<str>, Vec<Content>, Terms)>,
     long_bodies: u64,
     requests: u64,
-    /// How often each kind of answer came.
-    seen: BTreeMap<String, u64>,
+    seen: Seen,
 }
 
 impl Run {
-    fn new(seed: u64, flows: u64, seen: BTreeMap<String, u64>) -> Self {
+    fn new(seed: u64, flows: u64, seen: Seen) -> Self {
         let mut random = Random::new(seed);
         let mut options = [(); 5].map(|()| random.pick(&[0, 200, 800]));
         let topics = random.pick(&[0, 150, 300]);
@@ -75,6 +81,7 @@ impl Run {
             unbroken,
             restored,
             model,
+            level: Level::V0_6,
             clock: 0,
             now: 1_000,
             leases: vec![0],
@@ -88,6 +95,12 @@ impl Run {
             requests: 0,
             seen,
         }
+    }
+
+    /// The same at the level of this release, without keys. It leaves out the calls that the model cannot judge there.
+    fn at_highest_level(mut self) -> Self {
+        (self.level, self.options[3]) = (Level::HIGHEST, 0);
+        self
     }
 
     fn maybe<T: Copy>(&mut self, per_mille: u64, values: &[T]) -> Option<T> {
@@ -370,6 +383,9 @@ impl Run {
 
     /// Executes a command everywhere, and compares all that follows from it.
     fn execute_with(&mut self, command: Command, terms: Terms) -> Option<JobReply> {
+        if !self.model.can_judge(&command) {
+            return None;
+        }
         let takes_name = |work: &JobOp| {
             work.contents().next().is_some() && !matches!(work, JobOp::Save(_))
                 || matches!(work, JobOp::ById { report: Report::Ack, .. })
@@ -570,7 +586,7 @@ impl Run {
         let mut empty = Queues::new(Limits::DEFAULT);
         if let Some(memory) = self.unbroken.memory_limit() {
             for operation in
-                [InternalOp::Raise { level: Level::HIGHEST }, InternalOp::Limit { memory }]
+                [InternalOp::Raise { level: self.unbroken.level() }, InternalOp::Limit { memory }]
             {
                 empty.deliver(ORIGIN, &Operation::new(operation, None));
             }
@@ -593,13 +609,15 @@ impl Run {
         self.execute(InternalOp::Limit { memory: 1 << 30 }.into());
     }
 
-    /// A third of the runs is upgraded on its way.
+    /// In a third of the runs, the level rises on the way.
     fn play(&mut self, seed: u64, signals: u64) {
         self.signals = signals;
-        self.open(Level::PREVIOUS);
+        self.open(Level::V0_6);
         for step in 0..400 {
-            if step == [0, 0, 200][seed as usize % 3] {
-                self.execute(InternalOp::Raise { level: Level::HIGHEST }.into());
+            let rise = [0, 0, 200][seed as usize % 3];
+            // It has to wait while a cancelled job stops.
+            if step == rise || step > rise && self.unbroken.level() < self.level {
+                self.execute(InternalOp::Raise { level: self.level }.into());
             }
             let command = self.command();
             self.execute_with_any_terms(command);
@@ -610,11 +628,16 @@ impl Run {
 
 /// The seeds take turns with these shares of flows. Each expected thing must happen more often than `least`.
 fn run_seeds(flows: &[u64], signals: u64, expected: &[&str], least: u64) {
-    let mut seen = BTreeMap::new();
+    let new = |seed, seen| Run::new(seed, flows[seed as usize % flows.len()], seen);
+    run_each(new, signals, expected, least);
+}
+
+fn run_each(new: impl Fn(u64, Seen) -> Run, signals: u64, expected: &[&str], least: u64) {
+    let mut seen = Seen::new();
     let first = from_environment("FTQ_FIRST_SEED").unwrap_or(0);
     for seed in first..first + from_environment("FTQ_RUNS").unwrap_or(200) {
         println!("seed {seed}");
-        let mut run = Run::new(seed, flows[seed as usize % flows.len()], seen);
+        let mut run = new(seed, seen);
         run.play(seed, signals);
         std::mem::take(&mut run.model.seen)
             .into_iter()
@@ -665,4 +688,25 @@ fn answers_are_those_of_the_model_also_across_snapshots() {
         "suspect",
     ];
     run_seeds(&[0], 0, &expected, 50);
+}
+
+#[test]
+fn the_life_cycle_changes_nothing_for_jobs_without_keys_flows_and_handlers() {
+    let expected = [
+        "Exchanged",
+        "Schedules",
+        "QueueAtLimit",
+        "shared",
+        "aged",
+        "idle",
+        "run_handed_out",
+        "reported_after_release",
+        "dead_letter",
+        "dead_letter_again",
+        "dead_queue_full",
+        "items_moved",
+        "failed_cancelled",
+        "snoozed",
+    ];
+    run_each(|seed, seen| Run::new(seed, 0, seen).at_highest_level(), 0, &expected, 20);
 }

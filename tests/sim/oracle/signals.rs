@@ -1,7 +1,7 @@
 //! Draws signals, waits, failure handlers, restarts, untrusted moves, and slots that come back.
 
 use ftqueue::testing::PlantedBug;
-use ftqueue::testing::work::{Item, Save, Signal, TextChanges, WaitFor};
+use ftqueue::testing::work::{Item, Save, Signal, TextChanges, WaitFor, Way};
 
 use super::*;
 
@@ -121,13 +121,20 @@ impl Run {
             );
         }
         let ids = self.all_jobs(&letters).iter().map(|it| it.id).collect();
-        JobOp::Move { queue: letters, to: Some(queue), ids, time: self.now, is_trusted: true }
+        JobOp::Move {
+            queue: letters,
+            to: Some(queue),
+            ids,
+            time: self.now,
+            is_trusted: true,
+            way: Way::ByTask,
+        }
     }
 
     fn move_saved(&mut self, queue: Box<str>, to: Box<str>) -> JobOp {
         let (mut ids, is_trusted) = (self.saved_ids(&queue), self.random.per_mille(300));
         ids.sort_unstable();
-        JobOp::Move { queue, to: Some(to), ids, time: self.now, is_trusted }
+        JobOp::Move { queue, to: Some(to), ids, time: self.now, is_trusted, way: Way::ByTask }
     }
 
     /// Handlers, and the settings beside them.
@@ -266,7 +273,7 @@ fn signals_and_failure_handlers_are_those_of_the_model_beside_all_other_features
 #[test]
 fn a_firing_is_skipped_beside_a_flow_with_its_key() {
     let mut run = Run::new(0, 0, BTreeMap::new());
-    run.open(Level::HIGHEST);
+    run.open(Level::V0_6);
     let options = ItemOptions { key: Some("k".into()), ..Default::default() };
     let (item, next) = (Content::with_options(1, &options, Vec::new(), b"1"), run.occurrence());
     let [name, cron, zone] = ["s", "a", "UTC"].map(Into::into);

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::num::NonZeroU64;
 
 use ftqueue::testing::work::{
-    Content, JobOp, JobReply, ReceiveExtras, Released, Report, SettingChanges, TextChanges,
+    Content, JobOp, JobReply, ReceiveExtras, Released, Report, SettingChanges, TextChanges, Way,
 };
 use ftqueue::testing::{Command, Condition, Terms};
 
@@ -173,8 +173,14 @@ impl Run {
     fn move_some(&mut self, queue: Box<str>) -> JobOp {
         let ids = BTreeSet::from_iter(self.ids(&queue, 0)).into_iter().collect();
         let to = self.maybe(900, &QUEUES);
-        let work =
-            JobOp::Move { queue, to: to.map(Into::into), ids, time: self.now, is_trusted: true };
+        let work = JobOp::Move {
+            queue,
+            to: to.map(Into::into),
+            ids,
+            time: self.now,
+            is_trusted: true,
+            way: Way::ByTask,
+        };
         let Some(to) = to.filter(|_| self.random.per_mille(400)) else { return work };
         let limit = |most| JobOp::Set {
             queue: to.into(),

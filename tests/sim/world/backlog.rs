@@ -168,7 +168,7 @@ impl World {
         assert!(self.probes.of("garbage_discarded") > 0, "something else has made room");
     }
 
-    fn restart(&mut self, node: usize) {
+    pub(super) fn restart(&mut self, node: usize) {
         self.crash(node, false);
         self.start(node);
     }
@@ -192,7 +192,7 @@ impl World {
         assert_eq!(self.probes.of("log_rewritten"), self.nodes.len() as u64);
     }
 
-    fn crew(&mut self) -> &mut Workers {
+    pub(super) fn crew(&mut self) -> &mut Workers {
         self.workers.as_mut().expect("a backlog has producers and workers")
     }
 
@@ -201,7 +201,7 @@ impl World {
     }
 
     /// How many members the view of the last replica has.
-    fn members(&self) -> usize {
+    pub(super) fn members(&self) -> usize {
         let view = self.nodes.last().and_then(|node| node.replica.as_ref()?.view());
         view.map_or(0, |view| view.members.len())
     }

@@ -11,7 +11,7 @@ use crate::workload::Outcome;
 
 const ITEMS: u64 = 8_000;
 /// How long a step of work takes, and how long the thousand of a slice or of the longest operation do.
-const STEP: u64 = 110 * MICROSECOND;
+pub(super) const STEP: u64 = 110 * MICROSECOND;
 const SLICE: u64 = 1_000 * STEP;
 /// After how many seconds items come due, and how many more they expire.
 const DELAY: u64 = 4;

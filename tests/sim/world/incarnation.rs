@@ -13,6 +13,7 @@ use super::snapshots::Held;
 use super::store::{Chore, Store};
 use super::{EarlyEnd, Happening, World};
 use crate::check::Said;
+use crate::flows::cascades;
 use crate::options::{MILLISECOND, SECOND};
 use crate::workload::Outcome;
 
@@ -72,6 +73,7 @@ impl World {
         let node = &mut self.nodes[index];
         let local = node.local(self.now);
         node.machine.begin(node.incarnation);
+        node.holds_upgrade = self.options.life_cycle.is_held_by(index, self.now);
         let mut replica = new_replica(
             (index, &node.machine),
             &self.options,
@@ -79,6 +81,7 @@ impl World {
             node.incarnation,
             seed,
             local,
+            node.holds_upgrade,
         );
         node.store = Store::of(files);
         (node.has_copied_files, node.copy_has_failed) = (true, false);
@@ -150,6 +153,10 @@ impl World {
             counted.for_each(|(name, count)| self.probes.add(name, count));
             if replica.counters().copy_pieces_taken > node.pieces_taken_over {
                 self.probes.hit("crash_while_copying");
+            }
+            if self.options.flows || self.options.handlers {
+                let probes = ["crash_during_cancel", "crash_during_retry"];
+                cascades(replica.service().queues(), probes).for_each(|it| self.probes.hit(it));
             }
         }
         if power && node.disk.crash(&mut self.random) {

@@ -6,6 +6,7 @@ mod answers;
 mod backlog;
 mod bulk;
 mod calendar;
+mod cascade;
 mod clients;
 mod comparing;
 mod copies;
@@ -37,6 +38,7 @@ use ftqueue::testing::{Datagram, Event, Level, PlantedBug, ReplicaId, Snapshot, 
 use self::agenda::Agenda;
 pub(crate) use self::backlog::SCRIPTS;
 pub(crate) use self::bulk::run_bulk;
+pub(crate) use self::cascade::run_cascade;
 use self::comparing::Difference;
 pub(crate) use self::early_end::EarlyEnd;
 use self::incarnation::RETRY;
@@ -50,7 +52,9 @@ use crate::carrier::Carrier;
 use crate::check::{Bodies, Bounds, Ledger, Said, Spy, check_answers};
 use crate::flows::Flows;
 use crate::network::Network;
-use crate::options::{Broken, CALLS_FROM, Fault, MILLISECOND, ORDINARY_SYNC, Options, SECOND};
+use crate::options::{
+    Broken, CALLS_FROM, Fault, LifeCycle, MILLISECOND, ORDINARY_SYNC, Options, SECOND,
+};
 use crate::probes::Probes;
 use crate::random::Random;
 use crate::sqs::Sqs;
@@ -245,7 +249,8 @@ impl World {
                 Workers::new(options.seed, options.replicas, options.pushes, options.backlog)
                     .with_jobs(options.jobs.is_some())
                     .with_group_rates(options.group_rates)
-                    .with_flows(options.flows.then(|| Flows::new(options.seed, options.pushes)))
+                    .with_flows(options.flows.then(|| Flows::new(&options)))
+                    .avoiding_life_cycle(options.life_cycle == LifeCycle::Avoided)
                     .with_snoozes(options.snoozes)
                     .with_sqs(options.sqs.then(|| Sqs::new(options.seed, options.jobs.is_some())))
             }),
@@ -600,7 +605,8 @@ impl World {
         memories.sort_unstable();
         let of_majority = Some(memories[memories.len() / 2]);
         let mut replicas = self.whole().into_iter().flat_map(|at| &self.nodes[at].replica);
-        self.levels().all(|level| level == Level::HIGHEST)
+        let is_held = self.whole().into_iter().any(|at| self.nodes[at].holds_upgrade);
+        self.levels().all(|level| level >= if is_held { Level::PREVIOUS } else { Level::HIGHEST })
             && replicas.all(|replica| replica.service().queues().memory_limit() == of_majority)
     }
 

@@ -108,6 +108,8 @@ pub(super) struct Node {
     pub(super) has_jobs_since: Option<u64>,
     /// The first timer and the first schedule that are due, and since when they have been the first.
     pub(super) due_since: [Option<(u64, u64)>; 2],
+    /// Whether its last incarnation was started with `--hold-upgrade`.
+    pub(super) holds_upgrade: bool,
     /// What it heard of each replica in this incarnation.
     pub(super) heard: Vec<Said>,
     /// The datagrams that have arrived as they were sent, each once: their seals' last bytes.
@@ -234,6 +236,7 @@ impl Node {
             working: BTreeSet::new(),
             has_jobs_since: None,
             due_since: [None; 2],
+            holds_upgrade: false,
             heard: vec![Said::default(); options.replicas],
             genuine: HashSet::default(),
             resent: Budgeted::default(),
@@ -267,6 +270,7 @@ pub(super) fn new_replica(
     incarnation: Incarnation,
     seed: u64,
     now: Instant,
+    holds_upgrade: bool,
 ) -> Replica {
     let config = match options.changes_from {
         Some(_) => Config::with_list(machine.id, machine.list.clone()),
@@ -279,6 +283,7 @@ pub(super) fn new_replica(
     if options.not_upgraded.contains(&index) {
         config.level = Level::PREVIOUS;
     }
+    config.holds_upgrade = holds_upgrade;
     config.opens_cluster = options.opens;
     // The checks must catch a planted bug before a repair hides it.
     config.compare = options.hashing.filter(|_| planted.is_none()).map(|_| ComparePace {

@@ -11,6 +11,7 @@ use ftqueue::testing::{
 use super::node::Node;
 use super::{Happening, World};
 use crate::disk::SimDisk;
+use crate::flows::cascades;
 use crate::options::MILLISECOND;
 
 /// What a disk held when it was read.
@@ -339,6 +340,10 @@ impl World {
         }
         let (delivered, digest) = (state.delivered_through().0, state.state().queues().digest());
         self.ledger.check_state(index, delivered, digest);
+        if (self.options.flows || self.options.handlers) && is_written {
+            let probes = ["snapshot_during_cancel", "snapshot_during_retry"];
+            cascades(state.state().queues(), probes).for_each(|it| self.probes.hit(it));
+        }
         self.check_bodies_after(index, "a snapshot");
         self.begin_sweeping(index, state, is_written);
     }

@@ -23,7 +23,9 @@ impl World {
         if workers.is_away(actor) {
             return self.schedule(self.now + 100 * MILLISECOND, Happening::Work { actor });
         }
-        if let Some(index) = workers.invoke((self.now, time), actor, whole.as_deref()) {
+        let replica = self.nodes.iter().flat_map(|node| &node.replica).next();
+        let state = replica.map(|it| it.service().queues());
+        if let Some(index) = workers.invoke((self.now, time), actor, whole.as_deref(), state) {
             self.ask_work(index);
         }
     }
@@ -81,7 +83,7 @@ impl World {
 
     /// A crash at a random time would seldom meet a call that is in flight.
     fn maybe_crash_soon(&mut self, node: usize) {
-        if !self.options.others_must_remember() && self.random.per_mille(60) {
+        if !self.is_scripted && !self.options.others_must_remember() && self.random.per_mille(60) {
             let power = self.random.per_mille(500);
             let fault = Fault::Crash { power, down_for: MILLISECOND, after: 0 };
             let at = self.now + self.random.below(4 * MILLISECOND);

@@ -1,7 +1,7 @@
 //! The flows of the model. It counts live and dead children by searching all queues, and calls the missing ones removed.
 
+use ftqueue::testing::Rejection;
 use ftqueue::testing::work::{JobOp, JobReply, Link, Save, State, Whose};
-use ftqueue::testing::{Level, Rejection};
 
 use super::line::Known;
 use super::terms::BEYOND;
@@ -107,13 +107,7 @@ impl Model {
         for (place, result) in &for_parents.results {
             let parent = parents[usize::from(*place)].filter(|it| self.job(*it).is_some());
             if let Some(parent) = parent {
-                let (source, _) = holders[usize::from(*place)];
-                let name = self.queues[&source].name.to_string();
-                let is_private = source != parent.queue && self.level >= Level::V0_7;
-                let headers = Vec::from_iter(is_private.then_some(("queue", &*name)));
-                let result = ftqueue::testing::work::Content::new(0, headers, result.body());
-                self.at(parent.queue).add_result(parent.id, result);
-                self.hit("result_is_private", is_private);
+                self.at(parent.queue).add_result(parent.id, result.clone());
             }
             self.hit(if parent.is_some() { "result_kept" } else { "result_discarded" }, true);
         }
@@ -128,6 +122,7 @@ impl Model {
     }
 
     pub(super) fn end_operation(&mut self) {
+        self.pass_on_all_dead();
         self.queues.values_mut().for_each(|line| line.send_handlers(self.clock));
         self.count_children();
         for what in Vec::from_iter(self.queues.values_mut().flat_map(|it| it.seen.drain(..))) {

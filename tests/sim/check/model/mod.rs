@@ -1,4 +1,6 @@
 //! The queues, too simple to be wrong: plain lists that are searched, without an index. It knows no limit of the cluster.
+//!
+//! Its life cycle is that of 0.6.0. `scope` says what it can judge at later levels.
 
 mod duplicates;
 mod flows;
@@ -7,6 +9,7 @@ mod line;
 mod moves;
 mod rate;
 mod schedules;
+mod scope;
 mod settings;
 mod terms;
 mod topics;
@@ -37,7 +40,7 @@ pub(crate) struct Model {
     /// Until then no children are searched for.
     has_parents: bool,
     last_version: u64,
-    level: Level,
+    pub(super) level: Level,
     stored: Vec<terms::Stored>,
     /// That of the present call: see `Line::admit`.
     leeway: Option<[u64; 2]>,
@@ -159,7 +162,7 @@ impl Model {
                 }
                 JobReply::Lost(lost)
             }
-            JobOp::Move { queue, to, ids, time, is_trusted } => {
+            JobOp::Move { queue, to, ids, time, is_trusted, way: _ } => {
                 self.move_items((queue, to.as_deref()), ids, *time, *is_trusted)?
             }
             JobOp::GetQueue { queue } => {
@@ -236,6 +239,10 @@ impl Model {
                 if [ItemAction::Retry, ItemAction::RetryNow, ItemAction::Restart].contains(action) {
                     let items = &self.queues[&queue].items;
                     ids.retain(|id| items.get(id).is_some_and(|it| it.is_among(selection)));
+                    if self.level >= Level::V0_7 {
+                        // Delayed jobs come first.
+                        ids.sort_by_key(|id| items[id].state == State::Dead);
+                    }
                     let skipped = self.skip_duplicates([queue; 2], &mut ids);
                     JobReply::Changed(self.retry_each(queue, &ids, change)).except(skipped)
                 } else {
@@ -396,7 +403,6 @@ impl Model {
         let all = batches.iter().enumerate().flat_map(|(batch, (_, items, _))| {
             items.iter().enumerate().map(move |(place, it)| (batch, it, place))
         });
-        let mut heirs = BTreeSet::new();
         for (batch, item, place) in all {
             let (name, new) = (batches[batch].0, item.options());
             let Some(key) = key_of(&new) else {
@@ -415,12 +421,7 @@ impl Model {
                 self.hit("stale_follow_up", true);
                 continue;
             }
-            let is_child = child_batches >> batches[batch].2 & 1 == 1;
-            let is_own = line.filter(|_| !is_child).is_some_and(|(id, line)| {
-                self.level >= Level::V0_7 && acks.len() == 1 && line.is_held_only_by(acked(id), key)
-            });
-            let is_skipped = line.is_some_and(|(_, line)| line.skips(&new));
-            if is_skipped && !is_own
+            if line.is_some_and(|(_, line)| line.skips(&new))
                 || stored.iter().any(|it| is_rival(it) && !both_replace(&it.1.options()))
             {
                 continue;
@@ -431,14 +432,6 @@ impl Model {
             let own =
                 |(id, _)| Some((id, *self.queues[&id].versions(&new, Some(false), None).first()?));
             let its = waiting.and_then(own);
-            let has_same_key = |(id, line): (QueueId, &Line)| {
-                line.settings.key_window == 0
-                    && acked(id).any(|it| key_of(&line.items[&it].options()) == Some(key))
-            };
-            if is_own && is_taken && line.is_some_and(has_same_key) {
-                heirs.insert((batch, place));
-            }
-            self.hit("stored_despite_own_key", is_skipped);
             self.hit("spared_by_publisher", its != waiting);
             self.hit("stored_beside_other_scope", is_shared && !is_taken && key.1.is_some());
             self.hit("stored_despite_kept_key", is_taken && waiting.is_none());
@@ -463,10 +456,6 @@ impl Model {
             self.at(id).admit(comes, goes, (*batch, leeway))?;
         }
         self.ack(acks);
-        for (batch, item, _) in stored.iter().filter(|it| heirs.contains(&(it.0, it.2))) {
-            let (line, options) = (self.line(batches[*batch].0)?, item.options());
-            line.free_key(key_of(&options).unwrap());
-        }
         for (queue, id) in replaced {
             self.queues.get_mut(&queue).unwrap().replace(id);
         }

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use ftqueue::testing::work::JobReply;
-use ftqueue::testing::{QueueId, Rejection};
+use ftqueue::testing::{Level, QueueId, Rejection};
 
 use super::Model;
 use super::line::{Key, Known, key_of};
@@ -11,6 +11,23 @@ use super::line::{Key, Known, key_of};
 impl Model {
     /// What has just died of its attempts or of a release moves to its dead queue, if it can.
     pub(super) fn pass_on_dead(&mut self, from: QueueId) {
+        if self.level < Level::V0_7 {
+            self.offer_letters(from);
+        }
+    }
+
+    /// From [`Level::V0_7`] on, that happens at the end of the operation, in the order of the ids.
+    pub(super) fn pass_on_all_dead(&mut self) {
+        let with_dead = self.queues.iter().filter(|(_, it)| !it.just_died.is_empty());
+        for from in
+            Vec::from_iter(with_dead.map(|(id, _)| *id).filter(|_| self.level >= Level::V0_7))
+        {
+            self.at(from).just_died.sort_unstable();
+            self.offer_letters(from);
+        }
+    }
+
+    fn offer_letters(&mut self, from: QueueId) {
         let clock = self.clock;
         self.at(from).send_handlers(clock);
         for id in std::mem::take(&mut self.at(from).just_died) {

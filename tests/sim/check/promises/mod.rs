@@ -8,10 +8,10 @@ use std::sync::Arc;
 
 use ftqueue::testing::work::{Item, ItemOptions, JobOp, JobReply, Settings, State};
 use ftqueue::testing::{
-    Answer, Command, Incarnation, IntegerOp, InternalOp, Limits, Member, Operation, Queues,
-    Rejection, ReplicaId, Reply,
+    Answer, Command, IntegerOp, InternalOp, Level, Limits, Operation, Queues, Rejection, Reply,
 };
 
+use super::judge::deliver;
 use crate::jobs::SCHEDULED;
 use crate::options::{MILLISECOND, SECOND};
 use crate::topics::SUBSCRIBERS as QUEUES;
@@ -35,9 +35,17 @@ impl Listed {
         self.options.priority.unwrap_or(0)
     }
 
-    /// Whether it is leased, or may wait for a retry.
+    /// Whether it is leased, may wait for a retry, or is dead and its worker has not stopped.
     fn is_busy(&self) -> bool {
-        self.item.state == State::Leased || self.item.state == State::Delayed && self.item.lease > 0
+        let life = self.item.flow.as_ref().and_then(|it| it.life.as_ref());
+        self.item.state == State::Leased
+            || self.item.state == State::Delayed && self.item.lease > 0
+            || life.is_some_and(|it| it.is_unsettled)
+    }
+
+    /// Whether another job has its key's turn. It holds no group meanwhile.
+    fn is_blocked(&self) -> bool {
+        self.item.state == State::Delayed && self.item.waits_for > 0
     }
 }
 
@@ -84,8 +92,7 @@ impl Promises {
     }
 
     fn execute(&mut self, operation: &Operation) -> Option<(bool, Result<Reply, Rejection>)> {
-        let origin = Member { id: ReplicaId(0), incarnation: Incarnation(1) };
-        self.state.deliver(origin, operation).map(|it| (it.duplicate, it.result))
+        deliver(&mut self.state, operation).map(|it| (it.duplicate, it.result))
     }
 
     fn ask(&mut self, work: JobOp) -> Option<JobReply> {
@@ -217,8 +224,9 @@ impl Promises {
                 self.queues.iter_mut().for_each(|watched| watched.passed_over.clear());
                 self.check_leases(&before);
             }
-            (JobOp::Receive { .. }, _) if !done.handed_out().is_empty() => {
+            (JobOp::Receive { .. }, _) => {
                 let after = self.check_leases(&before);
+                self.note_blocked(&after);
                 self.check_hand_outs(after, done.handed_out());
             }
             (_, JobReply::Stored(_)) => self.check_skipped(work, &done),
@@ -247,6 +255,17 @@ impl Promises {
         lists
     }
 
+    /// A job that waits for its key has not waited for its group's turn all the time.
+    fn note_blocked(&mut self, lists: &Lists) {
+        for (queue, list) in lists.iter().enumerate() {
+            for job in list.iter().filter(|it| it.is_blocked()) {
+                let passed_over = self.queues[queue].passed_over.values_mut();
+                passed_over.for_each(|all| all.retain(|(group, _)| *group != job.options.group));
+                self.hit("job_waited_for_key");
+            }
+        }
+    }
+
     fn check_hand_outs(&mut self, mut lists: Lists, handed: &[Item]) {
         // As they were before, so that each hand-out is judged at its own moment.
         let is_handed = |it: &&mut Listed| handed.iter().any(|item| item.lease == it.item.lease);
@@ -255,6 +274,9 @@ impl Promises {
             let queue = place(&item.queue.to_string());
             let list = &mut lists[queue];
             let index = list.iter().position(|it| it.item.id == item.id).expect("it is listed");
+            if self.state.level() >= Level::V0_7 {
+                check_key(list, &list[index]);
+            }
             let watched = &mut self.queues[queue];
             watched.stopping.retain(|_, until| *until >= self.state.clock());
             let checked = [
@@ -334,6 +356,7 @@ impl Watched {
         let earlier = list.iter().take_while(|it| it.item.id < next.item.id).find(|it| {
             (&it.options.group, it.priority()) == (&next.options.group, next.priority())
                 && it.item.state != State::Dead
+                && !it.is_blocked()
                 && is_in_order(it)
         });
         assert!(earlier.is_none(), "{:?} overtakes {:?}", next.item, earlier.map(|it| &it.item));
@@ -379,6 +402,20 @@ impl Watched {
         let rate = [self.settings.max_per_group, self.settings.group_period];
         check_share(self.group_handed_at.entry(name).or_default(), rate, now)
     }
+}
+
+/// No job begins while another one with its key runs. Two that began before the level rose both go on.
+fn check_key(list: &[Listed], next: &Listed) {
+    let begins =
+        next.item.attempts == 1 && next.item.last_error.is_none() && next.options.key.is_some();
+    let rival =
+        list.iter().find(|it| it.item.state == State::Leased && it.options.key == next.options.key);
+    assert!(
+        !begins || rival.is_none(),
+        "{:?} begins beside {:?}",
+        next.item,
+        rival.map(|it| &it.item)
+    );
 }
 
 /// Any k seconds of true time see at most k seconds' share, rounded up.

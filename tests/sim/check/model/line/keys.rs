@@ -17,7 +17,7 @@ impl Known {
     }
 
     /// Whether a dead job was neither cancelled nor has expired.
-    pub(super) fn has_failed(&self) -> bool {
+    pub(crate) fn has_failed(&self) -> bool {
         let error = self.error.as_deref().unwrap_or_default();
         !error.starts_with("cancelled")
             && !self.is_outdated_handler()
@@ -210,20 +210,6 @@ impl Line {
             }
         }
         any_runs
-    }
-
-    /// Whether one of these jobs has the key, and no job waits with it.
-    pub(crate) fn is_held_only_by(
-        &self,
-        mut acked: impl Iterator<Item = u64>,
-        key: Key<'_>,
-    ) -> bool {
-        let running =
-            self.with_key(key).into_iter().rev().filter(|id| self.items[id].holds_key(true));
-        let sleeps = running.take(16).any(|id| self.items[&id].awaited().is_some());
-        acked.any(|id| self.with_key(key).contains(&id))
-            && self.newest(key, false).is_none()
-            && !sleeps
     }
 
     /// Whether a follow-up of these jobs is skipped, because a later version came while they ran.

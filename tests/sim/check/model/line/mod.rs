@@ -161,6 +161,12 @@ impl Known {
         of.states.allows(self.state) && (of.before_lease == 0 || self.lease < of.before_lease)
     }
 
+    /// Whether it has no key and no flow, and no worker has yet to stop it.
+    pub(super) fn is_on_its_own(&self) -> bool {
+        let is_stopping = self.stops_at.is_some() || self.awaits_stop();
+        self.key.is_none() && self.flow == Flow::default() && !is_stopping
+    }
+
     /// Whether its lease counts.
     pub(super) fn runs(&self) -> bool {
         self.state == State::Leased || self.claimed
@@ -580,6 +586,7 @@ impl Line {
             }
             (ItemAction::Retry | ItemAction::RetryNow, _) => return self.retry(id),
             (ItemAction::Restart, _) => return self.restart(id),
+            (ItemAction::Resume, _) => unreachable!("0.6.0 has no such action"),
             (ItemAction::Cancel, State::Dead) if item.has_failed() => {
                 let told = item.error.as_deref().filter(|it| *it != "lease ended");
                 let text = told.map_or_else(
@@ -803,6 +810,9 @@ impl Line {
             worker: item.worker.clone(),
             past: (item.past != Past::default()).then(|| Box::new(item.past.clone())),
             flow: (item.flow != Flow::default()).then(|| Box::new(item.shown_flow())),
+            waits_for: 0,
+            is_outdated: item.is_superseded,
+            dead_checkpoint: None,
         }
     }
 
