@@ -126,7 +126,7 @@ def test_a_failure_deep_in_a_flow_is_shown_and_retried_from_below(alone, page, l
     expect(jobs).to_have_count(6)
     press(page, "Children of job 2")
     expect(jobs).to_have_count(9)
-    buttons = ["Cancel the flow…", "Cancel only this job…", "Remove…", "Send a signal…", "Reload"]
+    buttons = ["Cancel the flow…", "Remove…", "Send a signal…", "Reload"]
     expect(page.locator(".verdict button")).to_have_text(buttons)
     alone.bury(HTML, 1, HTML)
     alone.call("SetQueue", queue=HTML, paused=True)
@@ -144,7 +144,7 @@ def test_a_failure_deep_in_a_flow_is_shown_and_retried_from_below(alone, page, l
     press(page, "Reload")
     expect(page.locator("h1")).to_have_text("Job 1 is dead; 1 of 2 children is dead")
     expect(jobs.locator(".cause")).to_have_text(["1 of its children failed"] * 2 + [HTML])
-    expect(page.locator(".verdict button")).to_have_text(["Retry the flow…", "Retry only this job", "Remove…", "Reload"])
+    expect(page.locator(".verdict button")).to_have_text(["Retry the flow…", "Remove…", "Reload"])
     look("failed-flow")
     jobs.last.locator(".name").click()
     expect(page.locator("#parent")).to_contain_text("a child of job 1 of books (export). Job 1 of books is dead")
@@ -156,7 +156,6 @@ def test_a_failure_deep_in_a_flow_is_shown_and_retried_from_below(alone, page, l
     expect(page.locator("h1")).to_have_text("Job 1 waits for 1 of 2 children")
 
 
-@pytest.mark.provokes("status of 404")
 def test_cancelling_wakes_no_parent_and_catches_a_late_sibling(alone, page):
     book(alone)
     running = alone.receive("pages")
@@ -170,14 +169,14 @@ def test_cancelling_wakes_no_parent_and_catches_a_late_sibling(alone, page):
     page.goto(alone.url("#/queues/books?id=1"))
     agree(page, "Cancel the flow…", "Cancel it")
     expect(page.locator("#notice")).to_have_text("Cancelled 9 jobs.")
-    assert [alone.counts(queue) for queue in ("books", "chapters", "pages", "notes")] == [{"dead": n} for n in (1, 2, 5, 1)]
+    queues = ("books", "chapters", "pages", "notes")
+    until("all have ended", lambda: [alone.counts(queue) for queue in queues] == [{"dead": n} for n in (1, 2, 5, 1)])
     assert "woken" not in kinds(alone, "books") | kinds(alone, "chapters")
 
     alone.call("RemoveItems", queue="chapters", ids=[1])
     press(page, "Reload")
     expect(page.locator(".verdict")).to_contain_text("1 removed child cannot be retried")
-    page.goto(alone.url("#/queues/notes?id=1"))
-    expect(page.locator("#parent")).to_have_text("It is a child of job 1 of chapters, which is gone.")
+    until("its descendants have left too", lambda: alone.counts("notes") == {})
 
 
 @pytest.mark.provokes("status of 401", "status of 403")
@@ -194,16 +193,18 @@ def test_a_flow_says_what_the_caller_cannot_see_or_change(start, page, look, tmp
     expect(page.locator("#parent")).to_contain_text("that you cannot read")
     assert "salaries" not in page.content()
 
-    agree(page, "Cancel the flow…", "Cancel it")
-    expect(page.locator("dialog .error")).to_contain_text("Cancelled 3 jobs, but not 4 children.")
-    expect(page.locator("h1")).to_contain_text("Job 1 was cancelled")
+    # The children in that queue come after the root of the flow, which waits.
+    alone.bury("salaries", 1, "no")
+    alone.bury("pages", 1, "no")
+    press(page, "Reload")
+    agree(page, "Retry the flow…", "Retry")
+    expect(page.locator("dialog .error")).to_contain_text("but not 1 child. You need the permission manage")
     look("limited-flow")
     page.keyboard.press("Escape")
-    # The cancel woke the root of the flow, which comes before the children in its queue.
-    alone.bury("salaries", 2, "no")
-    agree(page, "Retry the flow…", "Retry")
-    expect(page.locator("dialog .error")).to_contain_text("Retried 0 jobs, but not 1 child. The retry has stopped there")
-    assert (alone.counts("books"), alone.counts("pages")) == ({"dead": 1}, {"dead": 2})
+
+    agree(page, "Cancel the flow…", "Cancel it")
+    expect(page.locator("h1")).to_contain_text("Job 1 was cancelled")
+    until("all children have ended", lambda: alone.counts("outbox") == {"dead": 1})
 
 
 @pytest.mark.provokes("status of 401")

@@ -1,7 +1,8 @@
-"""Links, the keyboard, themes, and polls that do not disturb."""
+"""Links, the keyboard, themes, polls that do not disturb, and the way from a dead job to its retry."""
 
 import pytest
 from browser import cells, press, two_polls
+from cluster import item
 from playwright.sync_api import expect
 
 
@@ -114,3 +115,83 @@ def test_the_theme_follows_the_system_until_the_user_chooses(alone, page):
     press(page, "Light or dark")
     page.reload()
     expect(page.locator("body")).to_have_css("background-color", light)
+
+
+def charge_and_fail(cluster, count):
+    """So many orders save a step and fail. Gives the leases of their failure handlers."""
+    cluster.push("orders", *["x"] * count, headers={"task": "order"})
+    leases = cluster.receive("orders", count)
+    for lease in leases:
+        cluster.call("Save", lease=lease, version=1, checkpoint="Y2hhcmdlZA==", finishedStep=True)
+    cluster.call("Release", leases=leases, error="no stock", dead=True)
+    return cluster.receive("orders", count)
+
+
+@pytest.mark.provokes("status of 404")
+@pytest.mark.parametrize("dead_queue", ["", "failed"])
+def test_a_retry_after_a_refund_asks_whether_to_resume_or_start_again(alone, page, look, dead_queue):
+    alone.call("SetQueue", queue="failed")
+    alone.call("SetQueue", queue="orders", onFailure={"order": True}, policy={"deadQueue": dead_queue})
+    alone.call("Ack", leases=charge_and_fail(alone, 3))
+
+    def checkpoints():
+        jobs = alone.call("Receive", queues=["orders"], maxItems=10).get("items", [])
+        return [job.get("saved", {}).get("checkpoint") for job in jobs]
+
+    page.goto(alone.url(f"#/queues/{dead_queue or 'orders'}?id=1"))
+    expect(page.locator("#handler")).to_have_text("Its failure handler has succeeded.")
+    press(page, "Retry")
+    expect(page.locator("dialog h2")).to_have_text("Resume 1 job, or start again?")
+    assert checkpoints() == []
+    page.get_by_label("Resume:").check()
+    press(page.locator("dialog"), "Retry")
+    expect(page.locator("#notice")).to_have_text("Retried job 1.")
+    assert checkpoints() == ["Y2hhcmdlZA=="]
+
+    alone.push("orders", "has saved nothing")
+    alone.bury("orders", 1, "no route")
+    page.goto(alone.url("#/queues/orders"))
+    press(page, "Retry failed…")
+    press(page.locator("dialog"), "Retry")
+    expect(page.locator("#notice")).to_contain_text("Retried 1 of 3 jobs. 2 jobs stay dead")
+    expect(page.locator("dialog h2")).to_have_text("Resume 2 jobs, or start again?")
+    look("choice")
+    page.get_by_label("Start again:").check()
+    press(page.locator("dialog"), "Retry")
+    expect(page.locator("#notice")).to_have_text("Retried 2 jobs.")
+    assert checkpoints() == [None] * 3
+
+
+def test_a_retry_of_failed_parents_runs_their_failed_children_first(alone, page):
+    alone.push("orders", "x")
+    [lease] = alone.receive("orders")
+    alone.call("Save", lease=lease, version=1, children=[{"queue": "parts", "items": [item("x")]}], wait=0)
+    alone.bury("parts", 1, "HTTP 503")
+    alone.bury("orders", 1, "1 of its children failed")
+    page.goto(alone.url("#/queues/orders"))
+    press(page, "Retry failed…")
+    press(page.locator("dialog"), "Retry")
+    expect(page.locator("#notice")).to_have_text("Retried 1 job.")
+    assert (alone.counts("orders"), alone.counts("parts")) == ({"delayed": 1}, {"ready": 1})
+
+
+def test_a_blocked_job_leads_to_the_job_and_the_handler_that_it_waits_for(alone, page, look):
+    alone.call("SetQueue", queue="orders", onFailure={"order": True})
+    order = {"key": "7", "headers": {"task": "order"}}
+    alone.push("orders", "first", **order)
+    alone.bury("orders", 1, "no stock")
+    handler = alone.receive("orders")
+    alone.push("orders", "second", **order)
+    assert alone.receive("orders") == []
+
+    page.goto(alone.url("#/queues/orders?id=3"))
+    expect(page.locator("h1")).to_have_text("Job 3 waits for job 1, which has its key")
+    expect(page.get_by_role("button", name="Run now")).to_have_count(0)
+    look("blocked")
+    page.locator(".verdict").get_by_role("link", name="1", exact=True).click()
+    expect(page.locator("#handler")).to_contain_text("has not ended yet, and a retry waits for it. It waits for job 2.")
+
+    alone.call("Ack", leases=handler)
+    alone.call("Ack", leases=alone.receive("orders"))
+    press(page, "Reload")
+    expect(page.locator("h1")).to_have_text("Job 1 is dead and outdated")

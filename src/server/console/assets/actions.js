@@ -1,7 +1,8 @@
-// Actions on a queue, an item or a key. Those that destroy ask first. bulk.js has the actions on a filter.
+// Actions on a queue, an item or a key. Those that destroy ask first. bulk.js has the actions on a filter, and
+// flow-actions.js the retry and the cancel of a job.
 
 import { call, STATES, stateName, stateOf } from "./api.js";
-import { keysUsed } from "./bulk.js";
+import { CHANGES } from "./bulk.js";
 import { announce, ask, failure } from "./dialog.js";
 import { h } from "./dom.js";
 import { count, counted, seconds } from "./format.js";
@@ -14,7 +15,6 @@ import { line } from "./text.js";
 /** @typedef {import("./dialog.js").Task} Task */
 
 const KEYS_AT_ONCE = 1000;
-const FOR_GOOD = "This cannot be undone.";
 
 /** @param {() => Promise<Content>} act */
 export function atOnce(act) {
@@ -58,50 +58,21 @@ export function pause(queue, paused) {
 
 /**
  * @param {string} queue
- * @param {string} id
- */
-export function retryItem(queue, id) {
-  atOnce(async () => {
-    const { retried, skipped } = await call("RetryItems", { queue, ids: [id] });
-    if (skipped) throw new Error(keysUsed(skipped));
-    return retried ? `Retried job ${id}.` : `Job ${id} is no longer dead.`;
-  });
-}
-
-/**
- * @param {string} queue
- * @param {string} id
- */
-export function retryLetter(queue, id) {
-  atOnce(async () => {
-    const { moved, skipped } = await call("MoveItemsById", { queue, ids: [id] });
-    if (skipped) throw new Error(keysUsed(skipped));
-    return moved ? `Retried job ${id}.` : `Job ${id} was not retried: it or its source is gone, or a worker has it or its group.`;
-  });
-}
-
-/** An action on one job does not reach its children. @param {Item} item */
-function childrenStay(item) {
-  const { stored } = childrenOf(item);
-  return stored > 0 && ` This does not change its ${children(stored)}.`;
-}
-
-/**
- * @param {string} queue
  * @param {Item} item
  */
 export function removeItem(queue, item) {
+  const { stored } = childrenOf(item);
   const content = h(
     "p",
     {},
-    FOR_GOOD,
+    CHANGES.remove.effect,
     stateOf(item) === "leased" && " Its worker loses the lease.",
-    childrenStay(item),
+    stored > 0 && ` This removes its ${children(stored)} too.`,
     item.child && " Its parent gets no result from it, which can fail the flow permanently.",
   );
   ask({ title: [`Remove job ${item.id} of `, line(queue), "?"], content, verb: "Remove", destroys: true }, async () => {
     const { removed } = await call("RemoveItems", { queue, ids: [item.id] });
-    return removed ? `Removed job ${item.id}.` : `Job ${item.id} was gone already.`;
+    return removed ? `Removed job ${item.id}.` : `Job ${item.id} was removed already.`;
   });
 }
 
@@ -118,27 +89,6 @@ export function runNow(queue, id) {
       states: [stateName("delayed")],
     });
     return changed ? `Job ${id} is ready now.` : `Job ${id} is no longer delayed.`;
-  });
-}
-
-/**
- * @param {string} queue
- * @param {Item} item
- */
-export function cancelItem(queue, item) {
-  const content = h(
-    "p",
-    {},
-    stateOf(item) === "leased" && "Its worker is told to stop. ",
-    "It becomes dead, and can be retried.",
-    childrenStay(item),
-  );
-  const title = [`Cancel job ${item.id} of `, line(queue), "?"];
-  ask({ title, content, verb: "Cancel it", decline: "Keep it", destroys: true }, async () => {
-    const { changed } = await call("ChangeItems", { queue, action: "ACTION_CANCEL", ids: [item.id] });
-    return changed
-      ? `Cancelled job ${item.id}.`
-      : `Job ${item.id} was not cancelled: it is gone, dead, or an integer that has not run.`;
   });
 }
 
@@ -167,7 +117,12 @@ export function purge(queue, shown) {
   ];
   const content = [
     h("label", {}, "Remove", h("select", { name: "state" }, choices)),
-    h("p", {}, FOR_GOOD, " Jobs that arrive meanwhile can be removed, too. Settings, schedules and subscriptions stay."),
+    h(
+      "p",
+      {},
+      CHANGES.remove.effect,
+      " Jobs that arrive meanwhile can be removed, too. Settings, schedules and subscriptions stay.",
+    ),
   ];
   ask({ title: ["Purge ", line(queue.name), "?"], content, verb: "Purge", destroys: true }, async (task) => {
     const states = STATES.filter((state) => [state, ""].includes(entered(task.form, "state")));

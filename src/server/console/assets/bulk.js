@@ -5,6 +5,7 @@ import { announce, ask, meanwhile } from "./dialog.js";
 import { h } from "./dom.js";
 import { filterFacts, itemFilter } from "./filter.js";
 import { count, counted } from "./format.js";
+import { LeftDead } from "./left-dead.js";
 import { facts } from "./parts.js";
 import { childrenOf, isHeld } from "./progress.js";
 import { line } from "./text.js";
@@ -34,11 +35,11 @@ import { line } from "./text.js";
 /**
  * Jobs that change in the same way, and how far that has come.
  * @typedef {object} Part
- * @property {{ queue: string, action?: string }} request of ChangeItems, without ids
+ * @property {{ queue: string, action?: string, mode?: string }} request of ChangeItems, without ids
  * @property {string[]} ids
  * @property {number} seen
  * @property {number} changed
- * @property {number} [skipped] for their keys
+ * @property {Parameters<LeftDead["add"]>[0][]} [responses]
  */
 
 /** The most ids that ChangeItems takes. */
@@ -52,7 +53,7 @@ export const CHANGES = {
     label: "Retry these…",
     verb: "Retry",
     done: "Retried",
-    effect: "They become ready, and their attempts count from 0.",
+    effect: "Each returns with its whole flow, once its failure handlers have ended. Their attempts count from 0.",
     destroys: false,
   },
   sendBack: {
@@ -87,7 +88,8 @@ export const CHANGES = {
     label: "Remove these…",
     verb: "Remove",
     done: "Removed",
-    effect: "This cannot be undone.",
+    effect:
+      "This cannot be undone. A job that is not dead gets no failure handler. One that others wait for stays visible until they are done.",
     destroys: true,
   },
 };
@@ -121,20 +123,15 @@ export async function collect(queue, filter, progress) {
   return { ids, nextLease, waiting, parents };
 }
 
-/** Why a retry has left out jobs of a queue with kept keys, and the cure. @param {number} skipped */
-export function keysUsed(skipped) {
-  const why = skipped === 1 ? "stays dead: another job has used its key" : "stay dead: other jobs have used their keys";
-  const cure = "To retry one anyway, free its key, and let other jobs with that key end or remove them.";
-  return `${counted(skipped, "job")} ${why} since. ${cure}`;
-}
-
 /**
  * Changes jobs step by step. After a failure, a second call with the same parts goes on with the step that failed.
  * @param {string} done
  * @param {Part[]} parts
  * @param {Progress} progress
+ * @param {number} [wanted] how many can change, if not all
+ * @returns {Promise<string>}
  */
-export async function steps(done, parts, progress) {
+export async function steps(done, parts, progress, wanted) {
   const sum = (/** @type {(part: Part) => number} */ of) => parts.reduce((all, part) => all + of(part), 0);
   const [all, seen, changed] = [sum(({ ids }) => ids.length), () => sum((it) => it.seen), () => sum((it) => it.changed)];
   try {
@@ -143,12 +140,12 @@ export async function steps(done, parts, progress) {
       while (part.seen < part.ids.length && !progress.stopped()) {
         progress.report([h("progress", { value: seen(), max: all }), `${done} ${count(changed())} of ${count(all)}…`]);
         const ids = part.ids.slice(part.seen, part.seen + STEP);
-        /** @type {{ changed?: number, moved?: number, skipped?: number }} */
+        /** @type {{ changed?: number, moved?: number, skipped?: number, leftDead?: Queues.LeftDead[] }} */
         const answer = request.action
           ? await call("ChangeItems", { ...request, ids })
-          : await call("MoveItemsById", { queue: request.queue, ids });
+          : await call("MoveItemsById", { queue: request.queue, ids, mode: request.mode });
         part.changed += answer.changed ?? answer.moved ?? 0;
-        part.skipped = (part.skipped ?? 0) + (answer.skipped ?? 0);
+        part.responses = [...(part.responses ?? []), answer];
         part.seen += ids.length;
       }
     }
@@ -157,18 +154,26 @@ export async function steps(done, parts, progress) {
       ? new Error(`${done} ${counted(changed(), "job")}, then: ${error.message}`)
       : error;
   }
-  if (changed() === all) return `${done} ${counted(all, "job")}.`;
+  const expected = wanted ?? all;
+  if (changed() >= expected) return `${done} ${counted(changed(), "job")}.`;
   const also = parts.every(({ request }) => request.action) ? "" : ", their source is gone, or their group holds them back";
   const why = seen() < all ? "You stopped it." : `The others had changed since they were counted${also}.`;
-  const skipped = sum((it) => it.skipped ?? 0);
-  const reasons = [skipped > 0 && keysUsed(skipped), changed() + skipped < all && why].filter(Boolean);
-  return `${done} ${count(changed())} of ${counted(all, "job")}. ${reasons.join(" ")}`;
+  const left = new LeftDead();
+  for (const response of parts.flatMap(({ responses = [] }) => responses)) left.add(response);
+  // The choice reaches only those that are still dead.
+  if (seen() === all && parts.every(({ request }) => !request.mode)) {
+    left.offerChoice((mode, task) => {
+      const again = parts.map(({ request, ids }) => ({ request: { ...request, mode }, ids, seen: 0, changed: 0 }));
+      return steps(done, again, task, left.count);
+    });
+  }
+  const reasons = [left.text(), changed() + left.count < expected && why].filter(Boolean);
+  return `${done} ${count(changed())} of ${counted(expected, "job")}. ${reasons.join(" ")}`;
 }
 
 /** @param {number} parents */
 export function parentNote(parents) {
-  const children = "Children change only if they are among these jobs. A parent's page has the buttons for its whole flow.";
-  return parents > 0 && h("p", {}, `This includes ${counted(parents, "parent")}. ${children}`);
+  return parents > 0 && h("p", {}, `This includes ${counted(parents, "parent")}. Descendants follow, in all queues.`);
 }
 
 /**

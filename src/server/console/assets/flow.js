@@ -60,7 +60,7 @@ export function flowFinding(item, { tree }) {
       ],
     };
   }
-  if (stateOf(item) !== "dead" || live + dead + removed === 0) return undefined;
+  if (stateOf(item) !== "dead" || item.outdated || live + dead + removed === 0) return undefined;
   const cancelled = item.lastError?.split("; last error: ")[0] === "cancelled";
   const also = dead > 0 && `; ${count(dead)} of ${children(all)} ${dead === 1 ? "is" : "are"} dead`;
   return {
@@ -68,7 +68,7 @@ export function flowFinding(item, { tree }) {
     headline: [`Job ${item.id} ${cancelled ? "was cancelled" : "is dead"}`, also],
     advice: [
       live > 0 && `It still has ${children(live, "live")}. `,
-      lostText(item) || [cancelled ? "You can" : "Correct the cause and", " retry the flow. Finished jobs do not run again."],
+      lostText(item) || [cancelled ? "You can" : "Correct the cause and", " retry the flow."],
     ],
   };
 }
@@ -100,7 +100,7 @@ export function ancestry(item, { ancestors }) {
     steps,
     top?.child && (top.parent ? "another job" : "a job in a queue that is deleted, or that you cannot read"),
     ".",
-    dead && [" Job ", itemLink(dead.queue, dead.id), " of ", line(dead.queue), " is dead: to go on, retry the flow there."],
+    dead && [" Job ", itemLink(dead.queue, dead.id), " of ", line(dead.queue), " is dead: a retry begins there."],
   );
 }
 

@@ -1,16 +1,17 @@
 // The items of a queue, a page at a time. The page stays as it was loaded, so rows do not run away from the pointer.
 
-import { cancelItem, runNow } from "./actions.js";
+import { runNow } from "./actions.js";
 import { attemptsOf, call, STATES, stateOf } from "./api.js";
 import { preview } from "./body.js";
 import { CHANGES, changeAll, changesFor } from "./bulk.js";
 import { h } from "./dom.js";
 import { ALL_FIELDS, changed, filterForm, isFiltered, itemFilter, patternText, stateIn } from "./filter.js";
 import { finishedLink, showsFinished } from "./finished.js";
+import { cancelJob } from "./flow-actions.js";
 import { count, relative, seconds, span } from "./format.js";
 import { jobColumn, namesColumn } from "./job-columns.js";
 import { button, empty, entered, figure, itemLink, none, reload, table } from "./parts.js";
-import { isHeld, progress, signalText, signalWait, waitsForChildren, waitText } from "./progress.js";
+import { blockage, isHeld, progress, signalText, signalWait, waitsForChildren, waitText } from "./progress.js";
 import { pace, suspended } from "./queue-findings.js";
 import { letterPlaces, retryAll } from "./retry.js";
 import { link } from "./route.js";
@@ -201,7 +202,9 @@ export function stateText(queue, item) {
   if (waitsForChildren(item)) return h("span.waits", {}, waitText(item));
   const wait = signalWait(item);
   if (wait) return h("span.waits", {}, signalText(wait));
-  const left = stateOf(item) === "delayed" && item.timeLeft;
+  const blocked = blockage(item);
+  if (blocked && !item.waitsFor) return h("span.waits", {}, line(blocked, 60));
+  const left = stateOf(item) === "delayed" && !blocked && item.timeLeft;
   return [
     h("span", { class: stateOf(item) === "dead" && "critical" }, stateOf(item)),
     left && h("span.soft", {}, ` for ${span(seconds(left))}`),
@@ -219,7 +222,7 @@ export function itemTable({ name: queue, may }, items, now) {
   const action = (item) =>
     stateOf(item) === "delayed"
       ? !isHeld(item) && button("Run now", () => runNow(queue, item.id))
-      : stateOf(item) === "leased" && button("Cancel…", () => cancelItem(queue, item));
+      : stateOf(item) === "leased" && button("Cancel…", () => cancelJob(queue, item));
   const rows = items.map((item) => ({
     item,
     ...item,

@@ -1,18 +1,18 @@
 // One job: the item if it is still in its queue, and its story.
 
-import { cancelItem, removeItem, retryItem, retryLetter, runNow } from "./actions.js";
+import { removeItem, runNow } from "./actions.js";
 import { attemptsOf, getItem, hasReason, stateOf } from "./api.js";
 import { bodySection } from "./body.js";
 import { h } from "./dom.js";
 import { taskLink } from "./filter.js";
 import { ancestry, flowFinding, flowSection, loadFlow } from "./flow.js";
-import { cancelFlow, retryFlow } from "./flow-actions.js";
+import { cancelJob, retryJob, retryLetter } from "./flow-actions.js";
 import { count, counted, moment, relative, seconds, span } from "./format.js";
 import { itemSearch } from "./item-table.js";
 import { reach } from "./journal.js";
 import { jobLinks } from "./links.js";
 import { button, empty, facts, itemLink, note, queueLink, reload, section, verdict } from "./parts.js";
-import { childrenOf, isHeld, reportedProgress, signalWait } from "./progress.js";
+import { blockage, childrenOf, isHeld, reportedProgress, signalWait } from "./progress.js";
 import { loadResults, resultSection } from "./results.js";
 import { link } from "./route.js";
 import { loadSettings } from "./settings.js";
@@ -32,6 +32,13 @@ const ENDS = new Map([
   ["done", "is done"],
   ["removed", "was removed"],
   ["replaced", "was replaced by a later push"],
+]);
+
+/** What a dead job's page says of its failure handler. */
+const HANDLERS = new Map([
+  ["HANDLER_PENDING", "has not ended yet, and a retry waits for it"],
+  ["HANDLER_SUCCEEDED", "has succeeded"],
+  ["HANDLER_FAILED", "has failed, or was removed"],
 ]);
 
 /** @param {string} text */
@@ -183,9 +190,40 @@ function headerSection(headers) {
 /**
  * @param {string} queue
  * @param {Item} item
+ */
+function handlerNote(queue, item) {
+  const state = HANDLERS.get(item.handler ?? "");
+  const which = stateOf(item) === "dead" && item.waitsFor && [" It waits for job ", itemLink(queue, item.waitsFor), "."];
+  return state && h("p", { key: "handler", id: "handler" }, `Its failure handler ${state}.`, which);
+}
+
+/**
+ * The top of the page of a job that waits for another one.
+ * @param {string} queue
+ * @param {Item} item
+ * @returns {Finding | undefined}
+ */
+function blockFinding(queue, item) {
+  const blocked = blockage(item);
+  if (!blocked) return undefined;
+  const other = item.waitsFor && [" See job ", itemLink(queue, item.waitsFor), "."];
+  return {
+    level: "note",
+    headline: [`Job ${item.id} `, line(blocked, 100)],
+    advice: ["It goes on by itself afterwards.", other],
+  };
+}
+
+/**
+ * @param {string} queue
+ * @param {Item} item
  * @returns {Finding}
  */
 function finding(queue, item) {
+  if (item.outdated) {
+    const advice = "A later job with its key has run since, so no retry takes it. Remove it, or free the key to retry it anyway.";
+    return { level: "note", headline: `Job ${item.id} is dead and outdated`, advice };
+  }
   const left = span(seconds(item.timeLeft));
   const attempts = counted(item.attempts ?? 0, "attempt");
   switch (stateOf(item)) {
@@ -196,20 +234,6 @@ function finding(queue, item) {
         advice: `Its lease ends in ${left}, unless the worker renews it.`,
       };
     case "delayed":
-      if (item.lastError?.startsWith("waits for the earlier flow")) {
-        return {
-          level: "note",
-          headline: `Job ${item.id} waits for an earlier flow`,
-          advice: "That has the same key and group. This job begins once that has ended.",
-        };
-      }
-      if (item.lastError?.startsWith("waits for a failure handler")) {
-        return {
-          level: "note",
-          headline: `Job ${item.id} waits for a failure handler`,
-          advice: "That is for a death of this job, an ancestor or a job with its key. It could undo this job's work.",
-        };
-      }
       return {
         level: item.lastError ? "warning" : "note",
         headline: `Job ${item.id} is delayed for ${left}`,
@@ -249,17 +273,14 @@ function finding(queue, item) {
 function actions(queue, item, { tree }) {
   const state = stateOf(item);
   const { live, dead, stored } = childrenOf(item);
-  const alone = stored > 0 ? " only this job" : "";
+  const isDead = state === "dead";
+  const mayRetry = isDead || (stored > 0 && (dead > 0 || tree.mayHave(["dead"])));
+  const mayCancel = !isDead || (stored > 0 && (live > 0 || tree.mayHave(["ready", "leased", "delayed"])));
   return [
-    stored > 0 && [
-      (state === "dead" || dead > 0 || tree.mayHave(["dead"])) && button("Retry the flow…", () => retryFlow(queue, item)),
-      (state !== "dead" || live > 0 || tree.mayHave(["ready", "leased", "delayed"])) &&
-        button("Cancel the flow…", () => cancelFlow(queue, item)),
-    ],
-    state === "dead" && button(`Retry${alone}`, () => retryItem(queue, item.id)),
+    mayRetry && button(stored > 0 ? "Retry the flow…" : "Retry", () => retryJob(queue, item)),
     state === "ready" && item.source && button("Retry", () => retryLetter(queue, item.id)),
     state === "delayed" && !isHeld(item) && button("Run now", () => runNow(queue, item.id)),
-    state !== "dead" && button(`Cancel${alone}…`, () => cancelItem(queue, item)),
+    mayCancel && button(stored > 0 ? "Cancel the flow…" : "Cancel…", () => cancelJob(queue, item)),
     button("Remove…", () => removeItem(queue, item)),
   ];
 }
@@ -280,14 +301,15 @@ function itemView(queue, item, flow, story, links, now) {
   const buttons = h("div.buttons", {}, signalWait(item)?.name ? [signal, changes] : [changes, signal], reload(now));
   return [
     verdict(
-      signalFinding(item, now) ?? flowFinding(item, flow) ?? finding(queue.name, item),
+      blockFinding(queue.name, item) ?? signalFinding(item, now) ?? flowFinding(item, flow) ?? finding(queue.name, item),
+      handlerNote(queue.name, item),
       ancestry(item, flow),
       links,
       buttons,
     ),
     signalSection(item, now),
     item.failure && failureSection(item.failure),
-    item.lastError && section("error", "Last error", undefined, block(item.lastError)),
+    item.lastError && !blockage(item) && section("error", "Last error", undefined, block(item.lastError)),
     item.saved?.progress &&
       section("progress", ["Progress ", note("as the job last reported it")], undefined, reportedProgress(item)),
     checkpointSection(item),

@@ -25,9 +25,15 @@ export function signalWait(item) {
   return stateOf(item) === "delayed" && wait?.state === "STATE_WAITING" ? wait : undefined;
 }
 
+/** What the server says of a job that waits for another one, such as "waits for job 7, which has its key". @param {Item} item */
+export function blockage(item) {
+  const isBlocked = stateOf(item) === "delayed" && /^waits for (job \d|its |the |a failure handler)/.test(item.lastError ?? "");
+  return isBlocked ? item.lastError : undefined;
+}
+
 /** Whether a delayed job cannot be run now. One that sleeps can. @param {Item} item */
 export function isHeld(item) {
-  return waitsForChildren(item) || Boolean(signalWait(item)?.name);
+  return waitsForChildren(item) || Boolean(signalWait(item)?.name ?? blockage(item));
 }
 
 /** @param {Queues.SignalWait} wait */
