@@ -2,9 +2,6 @@
 
 use std::fs;
 
-use ftqueue::testing::proto::change_flow_request::{Action, By};
-use ftqueue::testing::proto::{ChangeFlowRequest, queues_client::QueuesClient};
-
 use super::*;
 use crate::secure::site::Site;
 
@@ -75,31 +72,36 @@ async fn one_command_cancels_a_tree_and_one_retries_it() {
         ]
     };
     let before = all().await;
-    for line in ["cancel top --with-children", "retry top --from-start --state dead"] {
+    let reach = async |expected| {
+        until("the flow follows", async || {
+            Some(all().await).filter(|it| *it == expected).ok_or(())
+        })
+        .await;
+    };
+    for line in ["cancel top --with-children", "retry top --state ready"] {
         assert_eq!(run(&cluster, &words(line)).0, 2, "{line}");
     }
     assert_eq!(
         ok(&cluster, &words("cancel top 1 --with-children")),
         "cancelled 1 job of top and 60 descendants\n"
     );
-    assert_eq!(all().await, [[0, 1, 1], [0, 1, 20], [2, 0, 40]]);
-    has(&run(&cluster, &words("cancel top 2")).2, "leaves out 1 live child of job 2");
-    assert_eq!(json(&cluster, &words("cancel top 2 --with-children"))[0]["descendants"], 3);
+    reach([[0, 1, 1], [0, 1, 20], [2, 0, 40]]).await;
+    assert_eq!(ok(&cluster, &words("cancel top 2")), "cancelled 1 job of top\n");
+    let all_dead = [[0, 0, 2], [0, 0, 21], [0, 0, 42]];
+    reach(all_dead).await;
     assert_eq!(
         ok(&cluster, &words("retry top 1 --with-children")),
         "retried 1 job of top and 60 descendants\n"
     );
-    has(&run(&cluster, &words("retry top 2")).2, "leaves out 1 dead child of job 2");
-    ok(&cluster, &words("retry top 2 --with-children"));
-    assert_eq!(all().await, before);
+    assert_eq!(ok(&cluster, &words("retry top 2")), "retried 1 job of top\n");
+    reach(before).await;
 
-    has(&run(&cluster, &words("cancel top --waiting --dry-run")).2, "includes 2 parents");
-    ok(&cluster, &words("cancel top --with-children --yes"));
-    assert_eq!(run(&cluster, &words("retry top --with-children")).0, 2);
-    has(&run(&cluster, &words("retry top --cause cancelled --dry-run")).2, "includes 2 parents");
+    has(&run(&cluster, &words("cancel top --with-children --yes")).1, "2 jobs of top and 63");
+    reach(all_dead).await;
+    has(&run(&cluster, &words("retry top --with-children")).1, "retried 0 jobs");
     for retried in ["2 jobs of top and 63", "0 jobs of top and 0"] {
-        has(&ok(&cluster, &words("retry top --cause cancelled --with-children")), retried);
-        assert_eq!(all().await, before);
+        has(&run(&cluster, &words("retry top --cause cancelled --with-children")).1, retried);
+        reach(before).await;
     }
 }
 
@@ -125,8 +127,11 @@ async fn a_cancel_catches_a_chain_that_grows_among_many_other_jobs() {
     });
     grown.wait_for(|length| *length > 200).await.unwrap();
     client.cancel_with_children("chain", &[1], drop).await.unwrap();
-    let [ready, delayed, dead] = counts(&client, "chain").await;
-    assert!((ready, delayed) == (0, 100_000) && dead > 200, "{ready} {delayed} {dead}");
+    until("the chain has ended", async || match counts(&client, "chain").await {
+        [0, 100_000, dead] if dead > 200 => Ok(()),
+        counts => Err(counts),
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -137,7 +142,10 @@ async fn a_flow_is_cancelled_retried_and_restarted_by_its_key() {
     client.save(save.children("parts", ["1", "2", "3"]).wait(0)).await.unwrap();
     has(&run(&cluster, &words("retry top 1 --from-start")).2, "only a dead job can start again");
     assert_eq!(run(&cluster, &words("cancel top --key other --with-children")).0, 1);
-    has(&ok(&cluster, &words("cancel top --key atlas --group g --with-children")), "cancelled 0");
+    has(
+        &run(&cluster, &words("cancel top --key atlas --group g --with-children")).1,
+        "cancelled 0",
+    );
 
     let cancel = words("cancel top --key atlas --with-children");
     assert_eq!(ok(&cluster, &cancel), "cancelled 1 job of top and 3 descendants\n");
@@ -154,34 +162,7 @@ async fn a_flow_is_cancelled_retried_and_restarted_by_its_key() {
 }
 
 #[tokio::test]
-async fn a_page_of_a_restart_that_comes_again_spares_the_new_run() {
-    let (cluster, client) = start().await;
-    ok(&cluster, &words("send top book"));
-    branch(&client, "top", "parts", 3).await;
-    let top = client.get_queue("top").await.unwrap().answer.id;
-    // The page that removes the descendants, of a restart that began before the second lease. A small flow would get no token.
-    let page = ChangeFlowRequest {
-        queue: "top".into(),
-        by: Some(By::Id(1)),
-        action: Action::Restart.into(),
-        page_token: format!("4.2.{top}.1.{top}.1.0.0"),
-        ..Default::default()
-    };
-    let mut service = QueuesClient::new(cluster.replicas[0].channel().await);
-    ok(&cluster, &words("cancel top 1 --with-children"));
-    for changed in [(1, 3), (0, 0)] {
-        let response = service.change_flow(page.clone()).await.unwrap().into_inner();
-        assert_eq!((response.jobs, response.descendants), changed);
-        if response.jobs == 1 {
-            let save = Save::new(take(&client, "top").await.lease, 2);
-            client.save(save.children("parts", ["{}"; 3]).wait(0)).await.unwrap();
-        }
-    }
-    assert_eq!(counts(&client, "parts").await, [3, 0, 0]);
-}
-
-#[tokio::test]
-async fn children_beyond_the_callers_permissions_fail_the_command() {
+async fn only_the_retry_of_a_live_job_needs_permissions_on_its_children() {
     let site = Site::new();
     site.add_caller("half", "read = ['top']\nmanage = ['top']\npush = ['parts']");
     let cluster = site.start(1, &[QUICK]).await;
@@ -193,14 +174,16 @@ async fn children_beyond_the_callers_permissions_fail_the_command() {
         .await
         .unwrap();
     for (line, exit, said) in [
-        ("cancel top 1 --with-children", 1, "2 descendants could not be cancelled"),
         ("retry top 1 --with-children", 1, "1 descendant could not be retried"),
         ("peek top --parent 1", 0, "parts is left out"),
+        ("cancel top 1 --with-children", 0, ""),
     ] {
         let ran = site.run(&cluster, "half", &words(line));
         assert!(ran.exit == exit && ran.err.contains(said), "{ran:?}");
     }
-    assert_eq!(counts(&admin, "top").await, [0, 0, 1], "it would only die again");
+    assert_eq!(counts(&admin, "parts").await, [0, 0, 3]);
+    assert_eq!(site.run(&cluster, "half", &words("retry top 1")).exit, 0);
+    assert_eq!(counts(&admin, "parts").await, [3, 0, 0]);
 }
 
 #[tokio::test]

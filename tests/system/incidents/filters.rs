@@ -117,7 +117,7 @@ async fn nothing_changes_without_consent_or_with_a_wrong_filter() {
         (&["purge", "q", "--dry-run", "--yes"], 0, "found 6 jobs"),
         (&["purge", "q", "--dry-run", "--yes", "--state", "dead"], 0, "found 2 dead jobs"),
         (&["cancel", "q", "--dry-run", "--yes"], 0, "found 2 leased jobs"),
-        (&["retry", "q", "--dry-run"], 0, "found 2 dead jobs"),
+        (&["retry", "q", "--dry-run"], 0, "found 2 failed jobs"),
         (&["retry", "q", "1", "--dry-run"], 2, "--dry-run"),
         (&["purge", "q", "--yes", "--error", "BOOM"], 0, "removed 0 jobs"),
         // As from a shell variable that is not set.

@@ -56,7 +56,7 @@ async fn dead_letters_are_seen_from_both_queues() {
 #[tokio::test]
 async fn dead_letters_are_retried_from_both_queues() {
     for (line, out, in_q, in_other) in [
-        ("retry q --error 503 --dry-run", "found 2 dead", json!([]), json!([])),
+        ("retry q --error 503 --dry-run", "found 2 failed", json!([]), json!([])),
         ("retry q --error 503", "retried 2", json!(["a", "c"]), json!([])),
         ("retry q", "retried 3", json!(["a", "b", "c"]), json!([])),
         ("retry q 1 2", "retried 2", json!(["a", "b"]), json!([])),
@@ -71,21 +71,14 @@ async fn dead_letters_are_retried_from_both_queues() {
 }
 
 #[tokio::test]
-async fn a_retry_can_leave_out_jobs_that_did_not_fail_and_otherwise_warns() {
+async fn a_job_whose_error_reads_cancelled_has_failed() {
     let cluster = Cluster::start_with(1, &[QUICK]).await;
     ok(&cluster, &words("send q failed"));
     bury(&client_of(&cluster), "q", 1, "cancelled").await;
-    for line in ["send q cancelled", "cancel q 2", "send q expired --ttl 1ms"] {
-        ok(&cluster, &words(line));
+    for line in ["send q cancelled", "cancel q 2", "retry q --cause failed"] {
+        said(&cluster, line);
     }
-    until("it expires", || bodies(&cluster, "q --cause expired") == json!(["expired"]));
-    said(&cluster, "retry q --cause failed");
     assert_eq!(bodies(&cluster, "q --state ready"), json!(["failed"]));
-    let (out, err) = said(&cluster, "retry q");
-    assert!(
-        out == "retried 2 jobs of q\n" && err.contains("(1 cancelled, 1 expired)"),
-        "{out}{err}"
-    );
 }
 
 #[tokio::test]

@@ -14,27 +14,25 @@ fn blocked(cluster: &Cluster) -> Value {
 }
 
 #[tokio::test]
-async fn status_names_a_schedule_while_its_job_is_in_backoff() {
+async fn status_names_the_job_behind_a_schedule_that_skips() {
     let cluster = &Cluster::start_with(1, &[QUICK]).await;
     let client = &client_of(cluster);
-    // With kept keys, no firing comes between the receive and the release.
-    ok(cluster, &words("set sync --create --keep-keys 1h"));
     every_second(cluster, "sync", &["--key", "k"]);
-    let skips = || json(cluster, &words("schedule list sync"))[0]["skipped"].as_u64();
-    until("two firings are skipped", || skips() >= Some(2)).await;
-    assert_eq!(blocked(cluster), json!([]));
+    let behind = |cause| json!([{ "queue": "sync", "name": "tick", "cause": cause, "item_id": 1 }]);
+    until("the firing that has not begun is named", || blocked(cluster) == behind("key_held"))
+        .await;
 
     let held = leases(&take(client, "sync", "w", 1).await);
     let failure = Release::failed("HTTP 503").delay(Duration::from_secs(3_600));
     client.release(&held, failure).await.unwrap();
-    let expected = json!([{ "queue": "sync", "name": "tick", "cause": "backoff", "item_id": 1 }]);
-    until("the schedule is named", || blocked(cluster) == expected).await;
+    until("the schedule is named", || blocked(cluster) == behind("backoff")).await;
     let text = ok(cluster, &["status"]).replace('\n', " ");
     let cure = "retry sync 1 --now";
     assert!(text.contains("The schedule tick of sync skips") && text.contains(cure), "{text}");
 
     said(cluster, cure);
-    assert_eq!(blocked(cluster), json!([]));
+    take(client, "sync", "w", 1).await;
+    until("the job that runs is named", || blocked(cluster) == behind("key_held")).await;
 }
 
 #[tokio::test]

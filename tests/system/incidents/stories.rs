@@ -97,7 +97,7 @@ async fn only_the_jobs_that_died_in_an_outage_are_retried() {
     assert_eq!(groups, [("HTTP 503 for order #", 20_000), ("order # has no address", 200)]);
 
     let counted = ok(&cluster, &["retry", "q", "--error", "HTTP 503", "--dry-run"]);
-    assert_eq!(counted, "found 20000 dead jobs of q\n");
+    assert_eq!(counted, "found 20000 failed jobs of q\n");
     let (exit, out, err) = run(&cluster, &["retry", "q", "--error", "HTTP 503"]);
     assert_eq!((exit, &*out), (0, "retried 20000 jobs of q\n"), "{err}");
     assert!(err.starts_with(&counted), "the count comes first: {err}");

@@ -20,7 +20,7 @@ async fn peek_shows_all_that_a_purge_by_key_removes() {
     quietly(&cluster, &["send failed stranger --key 7", "set q --create --dead-queue failed"]);
     client.send_jobs("q", [of_task("c", "letter"), of_task("a", "running")]).await.unwrap();
     bury(&client, "q", 1, "no").await;
-    take(&client, "q", "w", 1).await;
+    let running = leases(&take(&client, "q", "w", 1).await);
     client.send_jobs("q", [of_task("a", "waiting"), of_task("b", "other")]).await.unwrap();
     quietly(&cluster, &["send q unrelated --key 8"]);
 
@@ -35,6 +35,7 @@ async fn peek_shows_all_that_a_purge_by_key_removes() {
 
     has(&said(&cluster, "purge q --key 7 --dry-run").0, &["found 4 jobs"]);
     assert_eq!(said(&cluster, "purge q --key 7 --yes").0, "removed 4 jobs of q\n");
+    client.ack(&running).await.unwrap();
     tells(&cluster, "peek q --key 7", 1, &[]);
     assert_eq!(
         [bodies(&cluster, "q"), bodies(&cluster, "failed")],

@@ -3,6 +3,7 @@
 mod exports;
 mod keys;
 mod letters;
+mod life;
 mod retries;
 mod schedules;
 mod sends;

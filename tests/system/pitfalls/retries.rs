@@ -40,10 +40,9 @@ async fn a_new_dead_letter_queue_tells_of_the_letters_in_the_old_one() {
 async fn failed_with_ids_takes_only_those_that_have_failed() {
     let cluster = with_all_deaths().await;
     for (ids, ready) in [("4 3 2", json!(["letter"])), ("1 3", json!(["failed", "letter"]))] {
-        assert_eq!(
-            ok(&cluster, &words(&format!("retry q --failed {ids}"))),
-            "retried 1 job of q\n"
-        );
+        let out =
+            tells(&cluster, &format!("retry q --failed {ids}"), 0, &["only jobs that have failed"]);
+        assert_eq!(out, "retried 1 job of q\n");
         assert_eq!(bodies(&cluster, "q --state ready"), ready);
     }
 }
@@ -60,21 +59,12 @@ async fn a_schedule_that_does_not_run_says_why() {
 }
 
 #[tokio::test]
-async fn a_plain_retry_takes_dead_letters_too_and_says_what_it_revives() {
-    let cluster = with_all_deaths().await;
-    let cures = ["(1 cancelled, 1 expired); --failed leaves them out"];
-    assert_eq!(tells(&cluster, "retry q", 0, &cures), "retried 4 jobs of q\n");
-    assert_eq!(bodies(&cluster, "letters"), json!([]));
-}
-
-#[tokio::test]
-async fn a_retry_of_the_dead_takes_the_letters_that_peek_shows() {
-    for json_flag in ["", " --json"] {
+async fn a_plain_retry_takes_dead_letters_too_and_says_what_it_leaves() {
+    for line in ["retry q", "retry q --state dead"] {
         let cluster = with_all_deaths().await;
-        let shown = bodies(&cluster, "q --state dead");
-        assert_eq!(shown, json!(["failed", "cancelled", "expired", "letter"]));
-        said(&cluster, &format!("retry q --state dead{json_flag}"));
-        assert_eq!(bodies(&cluster, "q --state ready"), shown);
+        let cures = ["1 cancelled job", "--cause cancelled", "1 expired job", "--cause expired"];
+        assert_eq!(tells(&cluster, line, 0, &cures), "retried 2 jobs of q\n");
+        assert_eq!(bodies(&cluster, "q --state ready"), json!(["failed", "letter"]));
     }
 }
 
@@ -92,8 +82,8 @@ async fn failed_retries_the_failed_parts_of_a_flow_in_all_queues() {
     kill(middle).await;
     kill(root).await;
 
-    let out = tells(&cluster, "retry q --failed", 0, &["were cancelled", "--with-children"]);
-    assert_eq!(out, "retried 1 job of q and 2 descendants\n");
+    assert_eq!(ok(&cluster, &words("retry q --failed")), "retried 1 job of q\n");
+    until("the leaf returns", || bodies(&cluster, "leaves --state dead") == json!([]));
     let dead =
         ["q", "parts", "leaves"].map(|queue| bodies(&cluster, &format!("{queue} --state dead")));
     assert_eq!(dead, [json!([]), json!(["stranger", "cancelled"]), json!([])]);
@@ -107,7 +97,7 @@ async fn no_retry_doubles_a_job_whose_key_is_kept() {
         (dead, "retry q 1 2 3"),
         (dead, "retry q"),
         (dead, "retry q --failed"),
-        (dead, "retry q --key 7 --yes --json"),
+        (dead, "retry q --key 7 --yes"),
         (letters, "retry q --failed"),
         (letters, "retry q --error 503"),
         (letters, "move letters --back"),
@@ -120,7 +110,7 @@ async fn no_retry_doubles_a_job_whose_key_is_kept() {
             bury(&client, "q", 1, "503").await;
         }
         quietly(&cluster, &["send q again --key 7 --key-scope invoice"]);
-        tells(&cluster, retry, 0, &["left out 2 jobs whose key", "--free"]);
+        tells(&cluster, retry, 1, &["dead", "free the key"]);
         let mut ready: Vec<String> =
             serde_json::from_value(bodies(&cluster, "q --state ready")).unwrap();
         ready.sort();
@@ -139,7 +129,7 @@ async fn no_retry_touches_a_flow_whose_key_is_kept() {
     client.release(&[root], Release::failed("a child").dead()).await.unwrap();
     quietly(&cluster, &["send q again --key 7"]);
     for retry in ["retry q --failed", "retry q 1 --with-children", "retry q 1 --from-start"] {
-        tells(&cluster, retry, 0, &["whose key another job has used"]);
+        tells(&cluster, retry, 1, &["1 job stays dead", "key"]);
         let dead = ["q", "parts"].map(|queue| bodies(&cluster, &format!("{queue} --state dead")));
         assert_eq!(dead, [json!(["first"]), json!(["part"])], "{retry}");
     }
@@ -167,51 +157,33 @@ async fn a_child_that_stays_dead_for_its_key_keeps_its_parents_dead() {
         kill(root).await;
         quietly(&cluster, &["send leaves again --key 7"]);
 
-        tells(&cluster, retry, 0, &["left out 1 job whose key", "its parents stay dead"]);
-        assert_eq!(dead(), [json!(["root"]), json!(["middle"]), json!(["keyed"])], "{retry}");
+        let before = dead();
+        tells(&cluster, retry, 1, &["1 job stays dead", "leaves", "key"]);
+        assert_eq!(dead(), before, "{retry}");
         quietly(&cluster, &["cancel leaves 4", retry]);
-        assert_eq!(dead(), [json!([]), json!([]), json!(["again"])], "{retry}");
+        until("the flow returns", || dead() == [json!([]), json!([]), json!(["again"])]);
     }
 }
 
 #[tokio::test]
-async fn no_retry_runs_a_dead_handler_beside_the_retry_of_its_job_or_after_it() {
+async fn a_retry_drops_the_failed_handler_of_its_job() {
     let (cluster, client) = start().await;
     quietly(&cluster, &["set letters --create"]);
-    let (dead, letters) = ("", " --dead-queue letters");
     for (queue, flags, retry) in [
-        ("a", dead, "retry a --failed"),
-        ("b", dead, "retry b"),
-        ("c", dead, "retry c --error 503"),
-        ("d", letters, "retry d --failed"),
-        ("e", letters, "move letters --back"),
+        ("a", "", "retry a --failed"),
+        ("b", "", "retry b 1 2"),
+        ("c", "", "retry c --error 503"),
+        ("d", " --dead-queue letters", "retry d"),
     ] {
         let set = format!("set {queue} --create --on-failure pay{flags}");
         quietly(&cluster, &[&set, &format!("send {queue} x --header task=pay")]);
         bury(&client, queue, 1, "503").await;
         bury(&client, queue, 1, "503 in the handler").await;
-        for _ in 0..2 {
-            said(&cluster, retry);
-            assert_eq!(record(&cluster, &format!("peek {queue} --state ready"))["task"], "pay");
-        }
-        let outdated = record(&cluster, &format!("peek {queue} --state dead --error outdated"));
-        assert_eq!(outdated["task"], "pay.on_failure", "{retry}");
-        assert_eq!(record(&cluster, &format!("retry {queue} --failed --dry-run"))["found"], 0);
-    }
-}
-
-#[tokio::test]
-async fn an_outdated_handler_does_not_start_again_and_keeps_its_children() {
-    let (cluster, client) = start().await;
-    quietly(&cluster, &["set q --create --on-failure pay", "send q x --header task=pay"]);
-    bury(&client, "q", 1, "503").await;
-    let handler = branch(&client, "q", "parts", &["refund"], false).await;
-    bury(&client, "parts", 1, "503").await;
-    client.release(&[handler], Release::failed("a child").dead()).await.unwrap();
-    said(&cluster, "retry q 1");
-    for retry in ["retry q 2 --from-start", "retry q 2 --with-children", "retry parts 1"] {
-        assert_eq!(record(&cluster, retry)["retried"], 0, "{retry}");
-        assert_eq!(bodies(&cluster, "parts --state dead"), json!(["refund"]));
+        assert_eq!(record(&cluster, &format!("peek {queue} --id 1"))["handler"], "failed");
+        said(&cluster, retry);
+        let left = json(&cluster, &["peek", queue]);
+        let left = Value::from_iter(left.iter().map(|it| json!([it["task"], it["state"]])));
+        assert_eq!(left, json!([["pay", "ready"]]), "{retry}");
     }
 }
 
@@ -266,7 +238,6 @@ async fn a_retried_job_waits_until_its_handler_has_finished() {
         ("d", dead, "retry d 1 2 --from-start"),
         ("e", letters, "retry e --failed"),
         ("f", letters, "retry f 1 2 --from-start"),
-        ("g", letters, "move letters --back"),
     ] {
         let set = format!("set {queue} --create --on-failure pay{flags}");
         quietly(&cluster, &[&set, &format!("send {queue} handled waits --header task=pay")]);
@@ -274,66 +245,17 @@ async fn a_retried_job_waits_until_its_handler_has_finished() {
         let handlers = leases(&take(&client, queue, "w", 2).await);
         client.ack(&handlers[..1]).await.unwrap();
 
-        let (_, told) = said(&cluster, retry);
-        assert_eq!(
-            told.contains("1 failure handler has not ended"),
-            retry.starts_with("retry"),
-            "{told}"
-        );
+        assert_eq!(record(&cluster, retry)["retried"], 2, "{retry}");
         let with = |filter| bodies(&cluster, &format!("{queue} {filter}"));
         assert_eq!(with("--state ready"), json!(["handled"]), "{retry}");
         assert_eq!(with("--state delayed --error handler"), json!(["waits"]));
         client.ack(&handlers[1..]).await.unwrap();
-        until("the job is ready", || with("--state ready") == json!(["handled", "waits"]));
+        until("both are ready", || record(&cluster, &format!("queues {queue}"))["ready"] == 2);
     }
 }
 
 #[tokio::test]
-async fn a_child_that_stays_dead_for_its_key_does_not_hold_back_a_flow_with_a_cancelled_child() {
-    let (cluster, client) = start().await;
-    quietly(&cluster, &["set parts --create --keep-keys 1d", "send q held other"]);
-    let held = take(&client, "q", "w", 1).await[0].lease;
-    client
-        .save(Save::new(held, 1).children("parts", [NewJob::new("keyed").key("7")]))
-        .await
-        .unwrap();
-    let other = branch(&client, "q", "parts", &["failed", "cancelled"], false).await;
-    bury(&client, "parts", 2, "no").await;
-    client.release(&[held, other], Release::failed("a child").dead()).await.unwrap();
-    quietly(&cluster, &["cancel parts 3", "send parts again --key 7"]);
-
-    let out = tells(&cluster, "retry q --failed", 0, &["left out 1 job whose key"]);
-    assert_eq!(out, "retried 1 job of q and 1 descendant\n");
-    let dead = ["q", "parts"].map(|queue| bodies(&cluster, &format!("{queue} --state dead")));
-    assert_eq!(dead, [json!(["held"]), json!(["keyed", "cancelled"])]);
-}
-
-#[tokio::test]
-async fn of_two_dead_siblings_with_one_key_the_newer_returns_and_their_parent_stays_dead() {
-    for retry in ["retry q --failed", "retry q 1 --with-children"] {
-        let (cluster, client) = start().await;
-        quietly(&cluster, &["set parts --create --keep-keys 1d", "send q root"]);
-        let root = take(&client, "q", "w", 1).await[0].lease;
-        for (number, body) in [(1, "older"), (2, "newer")] {
-            let child = NewJob::new(body).key("7");
-            client.save(Save::new(root, number).children("parts", [child])).await.unwrap();
-            // After a failure of the newer one, the older one would be a duplicate by itself.
-            match (body, retry.ends_with("--failed")) {
-                ("newer", false) => quietly(&cluster, &["cancel parts 2"]),
-                _ => bury(&client, "parts", 1, "no").await,
-            }
-        }
-        client.release(&[root], Release::failed("a child").dead()).await.unwrap();
-
-        tells(&cluster, retry, 0, &["left out 1 job whose key"]);
-        let dead = ["q", "parts"].map(|queue| bodies(&cluster, &format!("{queue} --state dead")));
-        assert_eq!(dead, [json!(["root"]), json!(["older"])], "{retry}");
-        assert_eq!(bodies(&cluster, "parts --state ready"), json!(["newer"]), "{retry}");
-    }
-}
-
-#[tokio::test]
-async fn a_retried_descendant_waits_until_its_handler_has_finished() {
+async fn a_retried_flow_waits_until_the_handler_of_a_descendant_has_finished() {
     let (cluster, client) = start().await;
     quietly(&cluster, &["set leaves --create --on-failure pay", "send q root alone"]);
     let root = branch(&client, "q", "parts", &["middle"], false).await;
@@ -344,9 +266,10 @@ async fn a_retried_descendant_waits_until_its_handler_has_finished() {
     client.release(&[middle, root], Release::failed("a child").dead()).await.unwrap();
     bury(&client, "q", 1, "503").await;
 
-    assert_eq!(ok(&cluster, &words("retry q --failed")), "retried 2 jobs of q and 2 descendants\n");
+    assert_eq!(ok(&cluster, &words("retry q --failed")), "retried 2 jobs of q\n");
     let [handler] = &take(&client, "leaves", "w", 1).await[..] else { panic!("it has one") };
-    assert_eq!(record(&cluster, "peek leaves --state delayed")["task"], "pay");
+    assert_eq!(bodies(&cluster, "leaves --state ready"), json!([]));
+    assert_eq!(bodies(&cluster, "q --state ready"), json!(["alone"]));
     client.ack(&[handler.lease]).await.unwrap();
     until("the leaf is ready", || bodies(&cluster, "leaves --state ready") != json!([]));
 }
@@ -358,35 +281,21 @@ async fn failed_retries_no_child_of_a_cancelled_flow() {
     branch(&client, "q", "parts", &["unwanted"], false).await;
     branch(&client, "q", "parts", &["wanted"], false).await;
     bury(&client, "parts", 2, "503").await;
-    quietly(&cluster, &["cancel q 1 --with-children"]);
-    tells(&cluster, "retry parts --failed", 0, &["leaves out 1 job of cancelled flows"]);
+    quietly(&cluster, &["cancel q 1"]);
+    tells(&cluster, "retry parts --failed", 1, &["1 job stays dead", "job 1 in q was cancelled"]);
     assert_eq!(bodies(&cluster, "parts --state dead"), json!(["unwanted"]));
 }
 
 #[tokio::test]
-async fn a_retry_of_failed_children_tells_of_their_dead_parent() {
+async fn a_retry_of_failed_children_takes_their_dead_parent_along() {
     let (cluster, client) = start().await;
     quietly(&cluster, &["send q root"]);
     let root = branch(&client, "q", "parts", &["1", "2"], false).await;
     bury(&client, "parts", 2, "503").await;
     client.release(&[root], Release::failed("a child").dead()).await.unwrap();
-    tells(
-        &cluster,
-        "retry parts --failed",
-        0,
-        &["leaves 1 flow dead", "`ftqueue retry q --failed`"],
-    );
-    assert_eq!(ok(&cluster, &words("retry q --failed")), "retried 1 job of q\n");
-}
-
-#[tokio::test]
-async fn a_cancel_with_children_reaches_those_that_a_plain_cancel_has_left() {
-    let (cluster, client) = start().await;
-    quietly(&cluster, &["send q --group g parent"]);
-    branch(&client, "q", "parts", &["1", "2"], true).await;
-    tells(&cluster, "cancel q --group g --waiting --yes", 0, &["add --with-children"]);
-    let cancel = words("cancel q --group g --waiting --yes --with-children");
-    assert_eq!(ok(&cluster, &cancel), "cancelled 0 jobs of q and 2 descendants\n");
+    assert_eq!(ok(&cluster, &words("retry parts --failed")), "retried 2 jobs of parts\n");
+    assert_eq!(bodies(&cluster, "q --state dead"), json!([]));
+    assert_eq!(bodies(&cluster, "parts --state ready"), json!(["1", "2"]));
 }
 
 #[tokio::test]
@@ -411,19 +320,16 @@ async fn a_cancel_with_children_also_takes_the_jobs_that_have_none_yet() {
     take(&client, "q", "w", 1).await;
     quietly(&cluster, &["send q other"]);
     let cancel = words("cancel q --group g --waiting --with-children --yes");
-    assert_eq!(ok(&cluster, &cancel), "cancelled 3 jobs of q and 2 descendants\n");
+    assert_eq!(run(&cluster, &cancel).1, "cancelled 3 jobs of q and 2 descendants\n");
     assert_eq!(bodies(&cluster, "q --state dead"), json!(["parent", "running", "ready"]));
 }
 
 #[tokio::test]
-async fn a_cancel_names_the_flags_for_waiting_jobs_and_for_children() {
+async fn a_cancel_by_a_filter_takes_the_children_and_names_the_flag_for_waiting_jobs() {
     let (cluster, client) = start().await;
     quietly(&cluster, &["send q --group g parent b c"]);
     branch(&client, "q", "parts", &["1", "2"], false).await;
-    let cures =
-        ["leaves out 2 ready or delayed jobs: add --waiting", "1 parent", "add --with-children"];
+    let cures = ["leaves out 2 ready or delayed jobs: add --waiting"];
     assert_eq!(tells(&cluster, "cancel q --group g --yes", 0, &cures), "cancelled 1 job of q\n");
-    branch(&client, "q", "parts", &["3"], true).await;
-    tells(&cluster, "cancel q 2", 0, &["leaves out 1 live child of job 2: add --with-children"]);
-    assert_eq!(bodies(&cluster, "parts --state ready"), json!(["1", "2", "3"]));
+    until("they end too", || bodies(&cluster, "parts --state dead") == json!(["1", "2"]));
 }
