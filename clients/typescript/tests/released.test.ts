@@ -15,7 +15,7 @@ const COMMIT = "7c10ea0";
 /** The options that the changelog's upgrade steps remove. */
 const REMOVED = ["AppOptions.defaults", "Policy.privateResults", "PolicyInput.privateResults", "QueueSettings.privateResults"];
 /** One that a program makes by hand, as for `new JobFailed`, needs the fields that each replica sends. */
-const COMPLETED = ["Item", "Saved"];
+const COMPLETED = ["Failure", "Item", "Saved"];
 const source = fileURLToPath(new URL("..", import.meta.url));
 
 const broken = (before: Set<string>, after: Set<string>) => [...before].filter((fact) => !after.has(fact)).sort();
