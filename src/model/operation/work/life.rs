@@ -170,7 +170,7 @@ impl Life {
             flags(reader)?;
         let [is_flawed, has_just_spawned, has_flaws, has_first_id, has_age, gives_up] =
             flags(reader)?;
-        let kinds = reader.count(usize::MAX)?;
+        let kinds = usize::try_from(reader.varint()?).map_err(|_| WRONG)?;
         let mut number = |follows: bool| follows.then(|| reader.varint()).transpose();
         let life = Self {
             has_turn,

@@ -193,6 +193,9 @@ mod tests {
                 worker: None,
                 past: None,
                 flow: None,
+                waits_for: 0,
+                is_outdated: false,
+                dead_checkpoint: None,
             }
         };
         let handed_out = [("a", true), ("a", false), ("a", true), ("b", false), ("b", true)];

@@ -73,7 +73,7 @@ impl QueuesService {
         } else {
             let wakes = action == ItemAction::RetryNow && selection.states.allows(State::Delayed);
             let states = [State::Delayed].into_iter().collect();
-            changes.probe(&queue, asked.way).await?;
+            changes.probe(&queue).await?;
             let delayed = Selection { states, ..selection.clone() };
             let woken = if wakes { changes.change(&queue, action, delayed).await? } else { 0 };
             woken + changes.retry(&queue, selection, asked).await?
@@ -96,7 +96,7 @@ impl QueuesService {
         let retried = if changes.is_held() {
             changes.order(JobOp::Retry { queue, ids }).await?
         } else {
-            changes.order(JobOp::Retry { queue, ids: vec![0] }).await?;
+            changes.probe(&name).await?;
             match ids.is_empty() {
                 true => changes.retry_first(&name).await?,
                 false => changes.retry(&name, chosen(ids), RetryAsked::default()).await?,
@@ -127,10 +127,19 @@ impl<'a> Changes<'a> {
         (self.skipped + self.left.count(), self.left.shown_to(&self.call.viewer()))
     }
 
-    /// No job has the id 0. This checks the permission and the level, and brings the replica up to date.
-    pub(super) async fn probe(&mut self, queue: &Name, way: Way) -> Result<(), Status> {
-        let action = if way == Way::ByTask { ItemAction::Retry } else { ItemAction::Resume };
-        self.change(queue, action, chosen(vec![0])).await.map(drop)
+    /// Checks the permission and the level, and brings the replica up to date. It leaves no line in the audit log.
+    pub(super) async fn probe(&mut self, queue: &Name) -> Result<(), Status> {
+        let (queue, action): (Box<str>, _) = (queue.to_string().into(), ItemAction::Resume);
+        let change = JobOp::Change { queue: queue.clone(), action, selection: chosen(vec![0]) };
+        if self.is_held() {
+            // This is refused, and says why.
+            return self.order(change).await.map(drop);
+        }
+        self.service.executor.require(&self.call, change.into())?;
+        let look =
+            self.service.execute(self.call.clone(), Check::default(), JobOp::GetQueue { queue });
+        self.sequence = look.await?.sequence;
+        Ok(())
     }
 
     /// Gives how many jobs have changed.

@@ -336,6 +336,7 @@ fn move_to(to: &str, queue: &str, id: u64) -> Operation {
         ids: vec![id],
         time: START,
         is_trusted: true,
+        way: Default::default(),
     })
 }
 

@@ -163,7 +163,7 @@ impl StoredQueue {
         let id = plain_runs
             .first_id()
             .into_iter()
-            .chain(work.records.first_id_after(work.aged_through))
+            .chain(work.records.first_id_after(work.pending.aged_through()))
             .min()?;
         let since =
             plain_runs.get(id).map_or_else(|| work.records.ages_from(id), |it| it.push_time())?;

@@ -16,7 +16,7 @@ pub(in crate::core::jobs::queue) struct Indexes {
     pub(in crate::core::jobs::queue) delayed: Table<(u64, u64)>,
     pub(in crate::core::jobs::queue) dead: Dead,
     /// How many of the leased ones have no group: those that do not continue a flow, and those that do.
-    pub(super) ungrouped_leases: [u64; 2],
+    pub(super) ungrouped_leases: [u32; 2],
     /// The items that have notes, by their last leases: the oldest come first.
     pub(in crate::core::jobs::queue) noted: Table<u64, u64>,
     /// Only while there are items with options, kept keys, or groups that hold slots.
@@ -132,7 +132,7 @@ impl Indexes {
                 ready.leave(record.rank(), place)
             }
             Some((ItemState::Leased { until, .. }, place)) => {
-                *self.leases_beside(place) -= u64::from(is_in_line);
+                *self.leases_beside(place) -= u32::from(is_in_line);
                 self.leased.remove(&(until, id));
             }
             Some((ItemState::Delayed { until }, _)) => drop(self.delayed.remove(&(until, id))),
@@ -152,7 +152,7 @@ impl Indexes {
         match state {
             ItemState::Ready { .. } if is_in_line => ready.enter(record.rank(), place, id),
             ItemState::Leased { until, .. } => {
-                *self.leases_beside(place) += u64::from(is_in_line);
+                *self.leases_beside(place) += u32::from(is_in_line);
                 self.leased.insert((until, id))
             }
             ItemState::Delayed { until } => self.delayed.insert(&(until, id), &()),
@@ -164,7 +164,7 @@ impl Indexes {
         }
     }
 
-    fn leases_beside(&mut self, place: Place) -> &mut u64 {
+    fn leases_beside(&mut self, place: Place) -> &mut u32 {
         let [of_others, of_flows] = &mut self.ungrouped_leases;
         if is_begun(place) { of_flows } else { of_others }
     }

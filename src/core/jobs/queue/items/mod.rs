@@ -441,7 +441,7 @@ impl StoredQueue {
         self.keep_key(id, now);
         let record = self.remove_record(id, Fate::Done, leases)?;
         if self.can_have_dead() {
-            self.work.iter_mut().for_each(|work| work.news.extend(record.end_of_turn(id)));
+            self.work.iter_mut().for_each(|work| work.pending.extend(record.end_of_turn(id)));
         }
         // The name of a task leaves with its last job, so the event comes first.
         note(self, &record);

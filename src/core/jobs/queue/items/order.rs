@@ -64,7 +64,7 @@ impl StoredQueue {
     fn first_ungrouped(&self) -> Option<(Rank, u64)> {
         let (rank, first, rival) = self.ready().first()?;
         let Some((rival, work)) = rival.zip(self.work()) else { return Some((rank, first)) };
-        let [of_others, of_flows] = work.indexes.ungrouped_leases;
+        let [of_others, of_flows] = work.indexes.ungrouped_leases.map(u64::from);
         let mut hash = Digest::new();
         [first, rival].into_iter().for_each(|id| hash.add(id));
         Some((rank, if of_flows < of_others + hash.finish() % 2 { first } else { rival }))

@@ -8,7 +8,7 @@ use super::group_slots::GroupRate;
 use super::groups::Turns;
 use super::indexes::{Indexes, Position};
 use super::item_record::{BY_CALENDAR, ItemRecord, ItemState, calendar_time, end_of};
-use super::life::news::{News, Watched};
+use super::life::news::{Pending, Watched};
 use super::rate::Debt;
 use super::rate_limit::Rate;
 use super::ready_list::{NO_PLACE, ReadyList, is_begun};
@@ -38,10 +38,7 @@ pub(in crate::core::jobs::queue) struct WorkState {
     pub(in crate::core::jobs::queue) keeps_dead_since: u64,
     /// The tick at which a worker last used it, or its settings were changed; 0 without `max_idle`.
     pub(in crate::core::jobs::queue) used_at: u64,
-    /// `max_age` has cancelled all jobs up to this id that are still there; 0 if it never had to wait for one.
-    pub(in crate::core::jobs::queue) aged_through: u64,
-    /// Empty between changes.
-    pub(super) news: Vec<News>,
+    pub(in crate::core::jobs::queue) pending: Pending,
     size: Size,
     /// The part of its payload that dead items have, and those that wait for a handler.
     pub(in crate::core::jobs::queue) dead_payload: u64,
@@ -184,7 +181,7 @@ impl WorkState {
         let position = Position::of(&record);
         self.indexes.shift(ready, (id, &record), [Some(position), None]);
         let before = Watched::of(&record, position);
-        before.report_removal(&record, ending, &self.indexes, &mut self.news);
+        before.report_removal(&record, ending, &self.indexes, &mut self.pending);
         Some(record)
     }
 
@@ -224,7 +221,7 @@ impl WorkState {
             self.size = self.size - size + record.changing_size();
             let after = Position::of(record);
             self.indexes.shift(ready, (id, record), [Some(before), Some(after)]);
-            watched.report_change((id, record), after, &self.indexes, &mut self.news);
+            watched.report_change((id, record), after, &self.indexes, &mut self.pending);
         });
     }
 
@@ -447,8 +444,8 @@ impl WorkState {
         if self.counters() != [0; 5] {
             self.counters().into_iter().for_each(|word| digest.add(word));
         }
-        if self.aged_through > 0 {
-            digest.add(self.aged_through);
+        if self.pending.aged_through() > 0 {
+            digest.add(self.pending.aged_through());
         }
         if self.settings.max_idle > 0 {
             digest.add(self.used_at);

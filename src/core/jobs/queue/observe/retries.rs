@@ -16,6 +16,9 @@ use crate::model::operation::work::{
 /// that cannot return, and its parent then fails again.
 const MOST_STEPS: usize = 5 * MAX_TOUCHED;
 
+/// How many flows one operation retries, unless nothing ties their jobs to others. Each takes several steps.
+const MOST_ROOTS: usize = MAX_TOUCHED / 5;
+
 /// What a caller asks of a retry.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct RetryAsked {
@@ -95,8 +98,10 @@ impl Queues {
         let (mut below, mut roots) = (Vec::new(), BTreeMap::<_, [Vec<u64>; 2]>::new());
         let verdicts = BTreeMap::new();
         let mut planner = Planner { queues: self, asked, named: named.clone(), verdicts, steps: 0 };
+        let mut tied = 0;
         for job in named {
-            if planner.steps > MOST_STEPS {
+            tied += usize::from(!stored.is_on_its_own(job.id));
+            if planner.steps > MOST_STEPS || tied > MOST_ROOTS {
                 plan.rest.push(job.id);
                 continue;
             }

@@ -25,9 +25,17 @@ impl Queues {
             Command::Configure(_) | Command::InForce(_) => None,
         };
         self.note_deleted_children();
-        self.go_on();
+        match &operation.command {
+            Command::Internal(it)
+                if matches!(**it, InternalOp::Tick { .. } | InternalOp::Sweep { .. }) =>
+            {
+                self.go_on_walking()
+            }
+            _ => self.go_on(),
+        }
         self.budget.overdraft.taken = self.admission().overdrawn();
         self.trim_notes();
+        self.take_news();
         self.make_up_for(
             self.items_memory().saturating_sub(memory),
             self.items.saturating_sub(items),

@@ -103,7 +103,9 @@ impl Queues {
     ) -> Result<JobReply, Rejection> {
         self.noted.iter_mut().for_each(|noted| noted.ask(names, worker.as_ref()));
         let lost = self.ack(acks);
-        self.go_on();
+        if !acks.is_empty() {
+            self.go_on();
+        }
         let worker = worker.as_ref().filter(|name| self.admission().admits_worker(name, most));
         let lease = Lease { number: self.last_lease, seconds, worker, time: *time };
         let mut batch = HandOut {

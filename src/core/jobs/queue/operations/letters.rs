@@ -118,6 +118,7 @@ impl Queues {
         let record = queue
             .record(item)
             .filter(|it| it.state() == State::Dead && !it.has_expired() && !it.is_tied())
+            .filter(|it| it.is_settled() && it.life().leaves.is_none())
             .filter(|it| it.cause() != Some(Cause::Cancelled))
             .filter(|it| self.may_arrive(it, to, queue.settings().trusts_dead_queue))?;
         let mut past = record.past().cloned().unwrap_or_default();

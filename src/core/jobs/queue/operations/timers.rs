@@ -49,7 +49,6 @@ impl Queues {
             self.clock += 1;
             self.pass_on_waiting();
             self.end_due();
-            self.go_on_walking();
         }
     }
 
@@ -57,7 +56,6 @@ impl Queues {
     pub(super) fn sweep(&mut self, at: u64) {
         if at == self.clock {
             self.end_due();
-            self.go_on_walking();
         }
     }
 
@@ -176,7 +174,9 @@ impl Queues {
             .and_then(StoredQueue::removal_of_oldest)
             .is_some_and(|(_, it)| it == item)
         {
-            self.change(id, |queue, _| queue.with_work(|work, _| work.aged_through = item));
+            self.change(id, |queue, _| {
+                queue.with_work(|work, _| work.pending.set_aged_through(item))
+            });
         }
     }
 

@@ -36,7 +36,7 @@ pub(super) fn encode_results<E>(queue: &StoredQueue, each: Each<'_, E>) -> Resul
 }
 
 pub(super) fn encode_aged<E>(queue: &StoredQueue, each: Each<'_, E>) -> Result<(), E> {
-    let through = queue.work().map(|work| work.aged_through).filter(|id| *id > 0);
+    let through = queue.work().map(|work| work.pending.aged_through()).filter(|id| *id > 0);
     encode_rows(AGED, through.into_iter(), each, |id, writer| writer.varint(id))
 }
 
@@ -45,7 +45,8 @@ impl Queues {
         let through = counted(reader)?;
         self.fill_last(|_, queue, _| {
             let fits = (1..queue.ready().next_id()).contains(&through);
-            let kept = fits.then(|| queue.with_work(|work, _| work.aged_through = through));
+            let kept =
+                fits.then(|| queue.with_work(|work, _| work.pending.set_aged_through(through)));
             kept.flatten().ok_or(Malformed("max_age has passed a job that cannot be"))
         })
     }

@@ -65,7 +65,7 @@ impl QueuesService {
             Action::Restart => Way::Restart,
             _ => Way::ByTask,
         };
-        changes.probe(&queue, way).await?;
+        changes.probe(&queue).await?;
         let (name, viewer, is_cancel) =
             (queue.clone(), changes.call.viewer(), action == Action::Cancel);
         let find = move |it: &Queues| {

@@ -24,11 +24,14 @@ impl ItemRecord {
     }
 
     /// Whether it gets its task's handler if this cancels it. A job that never began has nothing to undo, so only its caller is told.
+    /// The work of a dead letter was undone when it died.
     pub(in crate::core::jobs::queue) fn is_handled_after(&self, canceller: Canceller) -> bool {
         match canceller {
             Canceller::Caller => true,
             Canceller::Removal(Leaving::Purged) => false,
-            Canceller::Parent | Canceller::Removal(_) => self.has_begun(),
+            Canceller::Parent | Canceller::Removal(_) => {
+                self.has_begun() && self.source().is_none()
+            }
         }
     }
 
@@ -78,7 +81,8 @@ impl WorkState {
     ) {
         let (has_handler, keeps_dead) =
             (self.handled_task(ready, id).is_some(), self.settings.keep_dead > 0);
-        let (mut ended, mut is_parent) = (None, false);
+        let has_dead_queue = self.texts().is_some_and(|it| it.dead_queue.is_some());
+        let (mut ended, mut is_parent, mut goes_on) = (None, false, false);
         self.change(ready, id, |record| {
             let is_stopping =
                 canceller.is_some() && matches!(record.state, ItemState::Leased { .. });
@@ -103,6 +107,14 @@ impl WorkState {
             };
             // Its function would have joined them. A cancel would lose the last thing that it has asked for.
             let spares_children = before.has_just_spawned && record.death() == Some(Cause::Failed);
+            // Most deaths have no sequel, and a large flow or a bulk cancel must not pay for one.
+            goes_on = is_unsettled
+                || before.is_replaced
+                || match canceller {
+                    None => has_dead_queue,
+                    Some(Canceller::Parent) => false,
+                    Some(Canceller::Caller | Canceller::Removal(_)) => record.parent().is_some(),
+                };
             (ended, is_parent) = (record.end_of_turn(id), record.children().is_some());
             record.change_life(|life| {
                 *life = Life {
@@ -117,8 +129,12 @@ impl WorkState {
                 }
             });
         });
-        self.news.extend(ended);
-        self.news.push(if is_parent { News::Walk(id) } else { News::Look(id) });
+        self.pending.extend(ended);
+        self.pending.extend(if is_parent {
+            Some(News::Walk(id))
+        } else {
+            goes_on.then_some(News::Look(id))
+        });
     }
 
     /// A settled job lives again. Its attempts count from 0, and it no longer expires. With `restarts`, it loses what it has saved.
@@ -166,12 +182,12 @@ impl ItemRecord {
 impl StoredQueue {
     /// Ends a change of the queue.
     pub(in crate::core::jobs::queue) fn take_news(&mut self) -> Vec<News> {
-        self.work.as_mut().map(|work| std::mem::take(&mut work.news)).unwrap_or_default()
+        self.work.as_mut().map(|work| work.pending.take_news()).unwrap_or_default()
     }
 
     pub(in crate::core::jobs::queue) fn report_news(&mut self, news: News) {
         if let Some(work) = &mut self.work {
-            work.news.push(news);
+            work.pending.push(news);
         }
     }
 

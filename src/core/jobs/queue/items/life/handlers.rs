@@ -34,6 +34,8 @@ impl WorkState {
         let mut stored = self.texts().into_iter().flat_map(|it| &it.on_failure);
         let carried = || {
             content.numeric_options().on_failure?;
+            // A dead letter has had that handler in its source.
+            self.records.get(id).filter(|it| it.source().is_none())?;
             let name = str::from_utf8(ready.tasks.name_of(id, &value)).ok()?;
             ((1..=MAX_HANDLED).contains(&name.len()) && name != OTHER_TASKS).then(|| name.into())
         };
@@ -65,6 +67,14 @@ impl StoredQueue {
     pub(in crate::core::jobs::queue) fn live_handler(&self, id: u64) -> Option<u64> {
         let mut all = self.handlers_of(&self.name, id);
         all.find(|(_, it)| !it.is_settled() || it.life().retry.is_some()).map(|(id, _)| id)
+    }
+
+    /// Whether a job is dead, and has no key, no flow and no handler. Nothing can stand in the way of its retry.
+    pub(in crate::core::jobs::queue) fn is_on_its_own(&self, id: u64) -> bool {
+        self.record(id).is_some_and(|it| it.is_dead() && it.key().is_none() && it.flow().is_none())
+            && self.handlers_of(&self.name, id).next().is_none()
+            // Release 0.6.0 can have moved its failed handler there.
+            && self.texts().is_none_or(|it| it.dead_queue.is_none() || it.on_failure.is_empty())
     }
 
     /// How far the handler of a job that died here is. One of release 0.6.0 has succeeded, unless it is still there.

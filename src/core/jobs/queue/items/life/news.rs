@@ -21,6 +21,36 @@ pub(in crate::core::jobs::queue) enum News {
     Ended(Key, u64),
 }
 
+/// What few queues have at any one time. The others pay one word for it.
+#[derive(Clone, Debug, Default)]
+pub(in crate::core::jobs::queue) struct Pending(Option<Box<(Vec<News>, u64)>>);
+
+impl Pending {
+    pub(in crate::core::jobs::queue) fn push(&mut self, news: News) {
+        self.0.get_or_insert_default().0.push(news);
+    }
+
+    pub(in crate::core::jobs::queue) fn extend(&mut self, all: impl IntoIterator<Item = News>) {
+        all.into_iter().for_each(|news| self.push(news));
+    }
+
+    /// Ends a change of the queue.
+    pub(in crate::core::jobs::queue) fn take_news(&mut self) -> Vec<News> {
+        let news = self.0.as_mut().map(|it| std::mem::take(&mut it.0));
+        self.0.take_if(|it| it.1 == 0);
+        news.unwrap_or_default()
+    }
+
+    /// `max_age` has cancelled all jobs up to this id that are still there; 0 if it never had to wait for one.
+    pub(in crate::core::jobs::queue) fn aged_through(&self) -> u64 {
+        self.0.as_ref().map_or(0, |it| it.1)
+    }
+
+    pub(in crate::core::jobs::queue) fn set_aged_through(&mut self, id: u64) {
+        self.0.get_or_insert_default().1 = id;
+    }
+}
+
 /// What other jobs can be waiting for, as it was before a change.
 #[derive(Clone, Copy)]
 pub(in crate::core::jobs::queue) struct Watched {
@@ -92,7 +122,7 @@ impl Watched {
         (id, record): (u64, &ItemRecord),
         position: Position,
         indexes: &Indexes,
-        news: &mut Vec<News>,
+        news: &mut Pending,
     ) {
         if record.details.is_none() {
             return;
@@ -114,7 +144,7 @@ impl Watched {
         record: &ItemRecord,
         ending: Fate,
         indexes: &Indexes,
-        news: &mut Vec<News>,
+        news: &mut Pending,
     ) {
         if let Some(Failure { queue, id, .. }) = record.failure() {
             news.push(if ending == Fate::Done {
@@ -132,7 +162,7 @@ impl Watched {
         record: &ItemRecord,
         after: Option<Self>,
         indexes: &Indexes,
-        news: &mut Vec<News>,
+        news: &mut Pending,
     ) {
         if self.is_busy_handler && after.is_none_or(|it| !it.is_busy_handler) {
             news.extend(indexes.dead.first_owing().map(News::Look));

@@ -40,7 +40,7 @@ impl StoredQueue {
     /// The firing with this key that no worker has had.
     pub(in crate::core::jobs::queue) fn waiting_firing(&self, key: &Key) -> Option<u64> {
         self.with_roles(key, Hold::Waits, &[KeyRole::Idle, KeyRole::Blocked, KeyRole::Turn])
-            .find(|id| self.record(*id).is_some_and(|it| it.life().is_firing && it.lease == 0))
+            .find(|id| self.record(*id).is_some_and(|it| it.life().is_firing && !it.has_begun()))
     }
 
     /// Whether a firing or a retry waits for the turn of this key.

@@ -1,6 +1,6 @@
 //! The life cycle of release 0.6.0. Its logs replay under these rules, which also hold until an upgrade has finished.
 //!
-//! **Never change what this folder does.** `tests/logs` replays recorded logs, and compares their hashes. Today's code enters it only
+//! **Never change what this folder does.** A test replays the logs in `tests/released/logs`. Today's code enters it only
 //! where it asks `is_frozen`, or by a function that does nothing unless that holds.
 //!
 //! ```text

@@ -2,27 +2,28 @@
 
 use crate::core::jobs::queue::items::life::news::News;
 use crate::core::jobs::queue::state::Queues;
-use crate::model::operation::work::limits::MAX_TOUCHED;
 use crate::model::operation::work::{Handled, Link};
 
-/// At how many jobs an operation looks. That is enough for what a call on its most jobs causes at once.
-const BUDGET: usize = 2 * MAX_TOUCHED;
-/// How many children a walk passes before other jobs get their looks.
-const STRIDE: usize = 100;
+/// How many steps an operation spends here. It can have touched its most jobs before, and the two must not hold up the replica.
+const BUDGET: u64 = 600;
+/// About how many steps a child takes at most when a walk passes it.
+const PER_CHILD: u64 = 4;
 
 impl Queues {
     /// Does what an operation has caused. Long walks are left to [`Self::go_on_walking`], so that they slow down no call.
     pub(in crate::core::jobs::queue) fn go_on(&mut self) {
-        self.work_off(BUDGET, false);
+        self.work_off(false);
     }
 
     pub(in crate::core::jobs::queue) fn go_on_walking(&mut self) {
-        self.work_off(MAX_TOUCHED, true);
+        self.work_off(true);
     }
 
-    fn work_off(&mut self, mut budget: usize, is_walking: bool) {
+    fn work_off(&mut self, is_walking: bool) {
         self.take_news();
-        while budget > 0 && !self.agenda.is_empty() {
+        // The count of steps differs between replicas, but not its growth here.
+        let end = self.steps + BUDGET;
+        while self.steps < end && !self.agenda.is_empty() {
             let (job, after) = match self.agenda.take_look() {
                 Some((job, walks)) => (job, walks.then_some(Link::FIRST)),
                 // The children of deleted queues count until their parents are told, and only then do replicas list the same ones.
@@ -32,10 +33,12 @@ impl Queues {
                     None => break,
                 },
             };
-            let passed = after.map_or(0, |after| self.walk_on(job, after, STRIDE));
+            if let Some(after) = after {
+                let most = usize::try_from((end - self.steps) / PER_CHILD).unwrap_or(0);
+                self.walk_on(job, after, most + 1);
+            }
             self.advance(job);
             self.steps += 1;
-            budget = budget.saturating_sub(1 + passed);
             self.note_news();
             // Each telling writes the parent's record, so a stride of children tells it once.
             if !self.agenda.has_looks() {

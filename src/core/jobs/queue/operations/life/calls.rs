@@ -32,7 +32,7 @@ impl Queues {
     ) -> Result<JobReply, Rejection> {
         let (id, queue) = self.named_queue(name)?;
         let is_chosen = |job: &u64| queue.state_of(*job).is_some_and(|it| selection.allows(it));
-        let mut chosen = Vec::from_iter(selection.ids.iter().copied().filter(is_chosen));
+        let chosen = Vec::from_iter(selection.ids.iter().copied().filter(is_chosen));
         self.steps += (selection.ids.len() - chosen.len()) as u64;
         Ok(match action {
             ItemAction::Retry => self.retry_all(id, chosen, Way::ByTask),
@@ -50,10 +50,7 @@ impl Queues {
                     other => other,
                 }
             }
-            ItemAction::Cancel | ItemAction::CancelQuietly => {
-                chosen.retain(|job| self.cancel(Link { queue: id, id: *job }));
-                changed(chosen.len())
-            }
+            ItemAction::Cancel | ItemAction::CancelQuietly => changed(self.cancel_all(id, &chosen)),
             ItemAction::Remove => self.remove_selected(id, &chosen, selection)?,
         })
     }
@@ -76,11 +73,24 @@ impl Queues {
             self.record_of(Link { queue, id: *id }).is_some_and(|it| it.failure().is_some())
         });
         let (mut retried, mut left) = (0, 0);
-        for job in ids.into_iter().map(|id| Link { queue, id }) {
-            self.steps += 1;
-            if self.record_of(job).is_some_and(|it| it.state() == State::Dead) {
-                *(if self.ask_retry(job, way).is_ok() { &mut retried } else { &mut left }) += 1;
+        let Some(stored) = self.queues.get(&queue) else { return changed(0) };
+        let kinds = Vec::from_iter(ids.into_iter().map(|id| (stored.is_on_its_own(id), id)));
+        for run in kinds.chunk_by(|one, next| one.0 && next.0) {
+            if let [(false, id)] = *run {
+                let job = Link { queue, id };
+                self.steps += 1;
+                if self.record_of(job).is_some_and(|it| it.state() == State::Dead) {
+                    *(if self.ask_retry(job, way).is_ok() { &mut retried } else { &mut left }) += 1;
+                }
+                continue;
             }
+            // They need no verdict and no wait, so they share one change.
+            let ids = Vec::from_iter(run.iter().map(|(_, id)| *id));
+            let revive = |queue: &mut StoredQueue, id| {
+                queue.is_on_its_own(id)
+                    && queue.with_work(|work, ready| work.revive(ready, id, false)).is_some()
+            };
+            retried += self.change_each(queue, &ids, EventKind::Retried, revive).len();
         }
         changed(retried).except(left)
     }

@@ -49,8 +49,8 @@ impl Queues {
         }
     }
 
-    /// Passes up to so many children of a job, and gives how many.
-    pub(super) fn walk_on(&mut self, parent: Link, after: Link, most: usize) -> usize {
+    /// Passes up to so many children of a job.
+    pub(super) fn walk_on(&mut self, parent: Link, after: Link, most: usize) {
         if parent.id == 0 {
             return self.walk_deleted(parent, after);
         }
@@ -63,17 +63,15 @@ impl Queues {
         }
         children.iter().for_each(|child| self.follow(*child, lead));
         self.steps += children.len() as u64;
-        children.len()
     }
 
     /// Begins the walk of the next parent that a deleted queue had.
-    fn walk_deleted(&mut self, all: Link, after: Link) -> usize {
+    fn walk_deleted(&mut self, all: Link, after: Link) {
         let next = self.untold.parent_from(Link { id: after.id.saturating_add(1), ..all });
         if let Some(parent) = next.filter(|it| it.queue == all.queue) {
             self.agenda.pause_walk(all, parent);
             self.agenda.begin_walk(parent);
         }
-        0
     }
 
     /// Siblings have come. The walk of a dead parent can have passed their places.
@@ -101,7 +99,7 @@ impl Queues {
                 self.remove_jobs(child.queue, &[child.id], why);
             }
             Lead::Stay { cancels: true, .. } if !record.is_dead() => {
-                drop(self.cancel_live(child, Canceller::Parent))
+                self.cancel_live(child, Canceller::Parent);
             }
             Lead::Stay { cancels, is_retried } if record.is_dead() => {
                 let waits = is_retried && matches!(retry, Some(Retry::Asked(_)));

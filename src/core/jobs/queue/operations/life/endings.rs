@@ -1,10 +1,9 @@
 //! Cancels and removals. A removal cancels a job that others can wait for, and the job leaves once it is settled.
 
-use std::borrow::Cow;
-
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::item_record::{ItemRecord, ItemState};
 use crate::core::jobs::queue::items::life::deaths::Canceller;
+use crate::core::jobs::queue::items::life::news::News;
 use crate::core::jobs::queue::state::Queues;
 use crate::core::planted::planted;
 use crate::model::operation::QueueId;
@@ -12,6 +11,43 @@ use crate::model::operation::work::job_event::{EventKind, KEEP_DEAD};
 use crate::model::operation::work::{Cause, Leaving, Link};
 
 impl StoredQueue {
+    /// One that has failed then counts as cancelled, so that no plain retry takes it. False for an integer in a run.
+    fn cancel_by_caller(&mut self, id: u64, clock: u64) -> bool {
+        self.give_record(id);
+        let Some(record) = self.record(id) else { return false };
+        if !record.is_dead() {
+            return self
+                .with_work(|work, ready| work.end_life(ready, id, clock, Some(Canceller::Caller)))
+                .is_some();
+        }
+        let has_failed = record.death() == Some(Cause::Failed);
+        let has_orphans = record.has_live_children() && !record.life().ends_children;
+        if !has_failed && !has_orphans && record.life().retry.is_none() {
+            return false;
+        }
+        self.change_record(id, |record| {
+            if has_failed {
+                record.cancel_failure();
+            }
+            record.change_life(|life| life.ended_with_parent = false);
+        });
+        self.halt(id);
+        true
+    }
+
+    /// A dead job no longer returns, and nothing below it goes on.
+    fn halt(&mut self, id: u64) {
+        let mut has_flow = false;
+        self.change_record(id, |record| {
+            let is_parent = record.children().is_some();
+            has_flow = record.flow().is_some();
+            record.change_life(|life| (life.retry, life.ends_children) = (None, is_parent));
+        });
+        if has_flow {
+            self.report_news(News::Walk(id));
+        }
+    }
+
     /// Whether anything of a job would outlast its removal, or can be waiting for it.
     fn must_settle(&self, id: u64, record: &ItemRecord, why: Leaving) -> bool {
         let is_running = matches!(record.state, ItemState::Leased { .. });
@@ -27,29 +63,13 @@ impl StoredQueue {
 }
 
 impl Queues {
-    /// A caller cancels a job. One that has failed then counts as cancelled, so that no plain retry takes it.
-    pub(super) fn cancel(&mut self, job: Link) -> bool {
-        self.change(job.queue, |queue, _| queue.give_record(job.id));
-        let Some(record) = self.record_of(job).map(Cow::into_owned) else { return false };
-        if !record.is_dead() {
-            return self.cancel_live(job, Canceller::Caller);
-        }
-        let has_failed = record.death() == Some(Cause::Failed);
-        let has_orphans = record.has_live_children() && !record.life().ends_children;
-        if !has_failed && !has_orphans && record.life().retry.is_none() {
-            return false;
-        }
-        self.halt(job);
-        self.change(job.queue, |queue, shared| {
-            queue.change_record(job.id, |record| {
-                if has_failed {
-                    record.cancel_failure();
-                }
-                record.change_life(|life| life.ended_with_parent = false);
-            });
-            shared.recorder.of_item(EventKind::Cancelled, queue, job.id);
-        });
-        true
+    /// A caller cancels jobs. Gives how many have changed.
+    pub(super) fn cancel_all(&mut self, id: QueueId, jobs: &[u64]) -> usize {
+        let clock = self.clock;
+        self.change_each(id, jobs, EventKind::Cancelled, |queue, job| {
+            queue.cancel_by_caller(job, clock)
+        })
+        .len()
     }
 
     /// False unless the job has a record, and lives.
@@ -64,11 +84,8 @@ impl Queues {
                 .is_some()
     }
 
-    /// A dead job no longer returns, and nothing below it goes on.
     pub(super) fn halt(&mut self, job: Link) {
-        let is_parent = self.record_of(job).is_some_and(|it| it.children().is_some());
-        self.change_life(job, |life| (life.retry, life.ends_children) = (None, is_parent));
-        self.agenda.begin_walk(job);
+        self.change(job.queue, |queue, _| queue.halt(job.id));
     }
 
     /// Gives how many of them the queue had, apart from those that were leaving already.
@@ -96,8 +113,10 @@ impl Queues {
         later.dedup();
         for job in later.iter().map(|job| Link { queue: id, id: *job }) {
             self.cancel_live(job, Canceller::Removal(why));
-            self.halt(job);
-            self.change_life(job, |life| life.leaves = Some(why));
+            self.change(id, |queue, _| {
+                queue.change_record(job.id, |it| it.change_life(|life| life.leaves = Some(why)));
+                queue.halt(job.id);
+            });
         }
         later.len() + self.remove_now(id, &now, why)
     }

@@ -33,13 +33,15 @@ impl Queues {
         if stage.is_none() && self.check_return(job).is_err() {
             return;
         }
-        self.change_life(job, |life| life.retry = Some(Retry::Asked(way)));
-        self.advance(job);
-        if stage.is_none() {
-            self.change(job.queue, |queue, shared| {
-                shared.recorder.of_item(EventKind::Retried, queue, job.id)
+        self.change(job.queue, |queue, shared| {
+            queue.change_record(job.id, |it| {
+                it.change_life(|life| life.retry = Some(Retry::Asked(way)))
             });
-        }
+            if stage.is_none() {
+                shared.recorder.of_item(EventKind::Retried, queue, job.id);
+            }
+        });
+        self.advance(job);
     }
 
     /// The job is settled, and has its turn. What its handler has done is only known now.

@@ -4,7 +4,7 @@ use std::iter::once;
 
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::item_record::ItemRecord;
-use crate::core::jobs::queue::items::keys::{Hold, KeyRole, ROLES};
+use crate::core::jobs::queue::items::keys::{HOLDS, Hold, KeyRole, ROLES};
 use crate::core::jobs::queue::items::scopes::Key;
 use crate::core::jobs::queue::items::stall::Stall;
 use crate::core::jobs::queue::operations::new_items::Version;
@@ -68,10 +68,8 @@ impl Queues {
     /// The dead jobs with a key and these roles that died in this queue, and its dead letters. The newest of each kind come first.
     pub(super) fn dead_with(&self, id: QueueId, key: &Key, roles: &'static [KeyRole]) -> Vec<Link> {
         let Some(home) = self.queues.get(&id) else { return Vec::new() };
-        let letters = self
-            .dead_letter_queue(id)
-            .into_iter()
-            .flat_map(|it| [(it, Hold::Waits), (it, Hold::Dead)]);
+        let letters =
+            self.dead_letter_queue(id).into_iter().flat_map(|it| HOLDS.map(|hold| (it, hold)));
         let places = [(id, Hold::Dead), (id, Hold::Runs)].into_iter().chain(letters);
         let of_place = |(place, hold): (QueueId, Hold)| {
             let queue = self.queues.get(&place)?;

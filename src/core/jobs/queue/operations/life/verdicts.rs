@@ -6,7 +6,7 @@ use std::iter::successors;
 
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::item_record::ItemRecord;
-use crate::core::jobs::queue::items::keys::{Hold, KeyRole};
+use crate::core::jobs::queue::items::keys::{HOLDS, KeyRole};
 use crate::core::jobs::queue::items::scopes::Key;
 use crate::core::jobs::queue::state::Queues;
 use crate::core::planted::planted;
@@ -155,11 +155,9 @@ impl Queues {
         let holder = holder
             .map(|id| Link { queue: home, id })
             .filter(|it| self.record_of(*it).is_some_and(|it| it.lease > 0));
-        let hold = if job.queue == home { Hold::Dead } else { Hold::Waits };
-        let marked = self
-            .queues
-            .get(&job.queue)
-            .and_then(|it| it.keys()?.last_in(key, hold, &[KeyRole::Outdated]));
+        let keys = self.queues.get(&job.queue).and_then(StoredQueue::keys);
+        let marked =
+            HOLDS.into_iter().filter_map(|hold| keys?.last_in(key, hold, &[KeyRole::Outdated]));
         let source = |link| self.record_of(link).and_then(|it| Some(it.source()?.queue.clone()));
         let marked = marked.map(|id| Link { id, ..job }).filter(|it| source(*it) == source(job));
         let is_later =

@@ -64,9 +64,14 @@ impl Run {
                 JobOp::Receive { queues: vec![queue], most: 12, lease: Some(20), extras }
             }
             25 => JobOp::Remove { queue, which: Which::Ids(ids) },
-            26 if level >= Level::V0_4 => {
-                JobOp::Move { queue, to: Some(self.queue()), ids, time: NOW, is_trusted: true }
-            }
+            26 if level >= Level::V0_4 => JobOp::Move {
+                queue,
+                to: Some(self.queue()),
+                ids,
+                time: NOW,
+                is_trusted: true,
+                way: Way::ByTask,
+            },
             26 | 27 => {
                 let dead_queue = (level >= Level::V0_4).then_some(self.queue());
                 let texts = TextChanges { dead_queue, ..Default::default() };

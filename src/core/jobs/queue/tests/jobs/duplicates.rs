@@ -35,7 +35,8 @@ fn change(action: ItemAction, ids: &[u64]) -> JobOp {
 /// Each way in which dead jobs come back, and a state for it.
 fn ways(level: Level, ids: &[u64]) -> [(Queues, JobOp); 5] {
     let (queue, to) = ("failed".into(), Some("q".into()));
-    let back = JobOp::Move { queue, to, ids: ids.to_vec(), time: NOW, is_trusted: true };
+    let back =
+        JobOp::Move { queue, to, ids: ids.to_vec(), time: NOW, is_trusted: true, way: Way::ByTask };
     let mut with_letters = keeping(level);
     moves::redirect(&mut with_letters, "q", "failed");
     [

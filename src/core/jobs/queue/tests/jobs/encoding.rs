@@ -71,6 +71,9 @@ fn random_work(random: &mut Random) -> JobOp {
                 task_attempts: (0..random.below(3))
                     .map(|it| (format!("t{it}").into(), it as u32))
                     .collect(),
+                undoes: (0..random.below(4))
+                    .map(|it| (format!("t{it}").into(), (it > 0).then_some(it == 1)))
+                    .collect(),
                 as_override: random.below(2) == 0,
                 clear: SettingSet::named(["*", "rate", ""][random.index(3)]).unwrap_or_default(),
             };
@@ -98,6 +101,7 @@ fn random_work(random: &mut Random) -> JobOp {
                 ids: (1..random.below(99)).collect(),
                 time: 9,
                 is_trusted: random.below(2) == 0,
+                way: [Way::ByTask, Way::Resume, Way::Restart][random.index(3)],
             }
         }
         31 => JobOp::FreeOldestKeys { queue: name(random) },

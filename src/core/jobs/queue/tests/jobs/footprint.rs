@@ -469,7 +469,7 @@ fn failure_handlers_and_the_jobs_that_wait_for_them_take_no_more_memory_than_the
                 assert_eq!(call(queues, change), Ok(JobReply::Changed(1)));
             }
         }
-        assert_eq!(queues.named_queue(queue).unwrap().1.behind_handlers(), jobs);
+        assert_eq!(queues.summary(queue).unwrap().count(State::Delayed), jobs);
     }
     for (count, jobs) in [(1, JOBS), (300, 1)] {
         let (taken, counted) = measured(|queues| {

@@ -21,6 +21,7 @@ mod images;
 mod invariants;
 mod lean;
 mod levels;
+mod life;
 mod memory;
 mod model;
 mod moves;

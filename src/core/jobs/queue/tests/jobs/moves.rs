@@ -25,7 +25,14 @@ pub(super) fn move_items(
 ) -> Result<JobReply, Rejection> {
     call(
         queues,
-        JobOp::Move { queue: from.into(), to: Some(to.into()), ids, time, is_trusted: true },
+        JobOp::Move {
+            queue: from.into(),
+            to: Some(to.into()),
+            ids,
+            time,
+            is_trusted: true,
+            way: Way::ByTask,
+        },
     )
 }
 

@@ -62,7 +62,7 @@ fn a_cancelled_job_counts_for_the_concurrency_limit_until_it_has_stopped() {
     let ends: [fn(&mut Queues); 2] =
         [tick, |it| assert_eq!(release(it, 1, Released::Untried(0), ""), LOST)];
     for end in ends {
-        let mut queues = lean_at(Level::HIGHEST, 1 << 30);
+        let mut queues = lean_at(Level::V0_6, 1 << 30);
         configure(&mut queues, "q", SettingChanges { max_leased: Some(2), ..Default::default() });
         push(&mut queues, "q", &["a", "b", "c", "d"]);
         assert_eq!(delivered(&mut queues), [1, 2]);
@@ -84,7 +84,7 @@ fn the_group_and_the_handler_of_a_cancelled_job_wait_until_it_has_stopped() {
         |it| assert_eq!(release(it, 1, Released::Untried(0), ""), LOST),
     ];
     for end in ends {
-        let mut queues = running(Level::HIGHEST, None);
+        let mut queues = running(Level::V0_6, None);
         change(&mut queues, ItemAction::Cancel);
         assert_eq!(call(&mut queues, JobOp::Renew { leases: vec![1], lease: None }), LOST);
         (0..10).for_each(|_| tick(&mut queues));
@@ -107,7 +107,7 @@ fn a_retry_waits_for_the_stop_and_holds_its_group_and_the_limit_meanwhile() {
     let cases = [(&plain, 0, &[2][..], [1]), (&plain, 1, &[], [2]), (&grouped, 0, &[], [2])];
     for (item, limit, during, after) in cases {
         for (end, cancels) in ends.into_iter().zip([1, 1, 2]) {
-            let mut queues = lean_at(Level::HIGHEST, 1 << 30);
+            let mut queues = lean_at(Level::V0_6, 1 << 30);
             let changes = SettingChanges { max_leased: Some(limit), ..Default::default() };
             configure(&mut queues, "q", changes);
             configure(&mut queues, "other", changes);
@@ -133,7 +133,7 @@ fn a_retry_waits_for_the_stop_and_holds_its_group_and_the_limit_meanwhile() {
 
 #[test]
 fn a_retry_during_the_stop_comes_after_the_handler() {
-    let mut queues = running(Level::HIGHEST, None);
+    let mut queues = running(Level::V0_6, None);
     call(&mut queues, JobOp::Remove { queue: "q".into(), which: Which::Ids(vec![2]) }).unwrap();
     change(&mut queues, ItemAction::Cancel);
     change(&mut queues, ItemAction::Retry);
@@ -149,7 +149,7 @@ fn a_retry_during_the_stop_comes_after_the_handler() {
 
 #[test]
 fn a_retry_that_waits_for_a_handler_holds_its_group_until_the_worker_reports() {
-    let mut queues = running(Level::HIGHEST, None);
+    let mut queues = running(Level::V0_6, None);
     for _ in 0..2 {
         change(&mut queues, ItemAction::Cancel);
         change(&mut queues, ItemAction::Retry);
@@ -166,7 +166,7 @@ fn a_retry_that_waits_for_a_handler_holds_its_group_until_the_worker_reports() {
 fn a_later_version_of_a_retried_job_waits_for_its_stop() {
     let ends: [fn(&mut Queues); 2] = [tick, |it| assert_eq!(ack(it, 1), LOST)];
     for end in ends {
-        let mut queues = lean_at(Level::HIGHEST, 1 << 30);
+        let mut queues = lean_at(Level::V0_6, 1 << 30);
         send(&mut queues, job(Some("k")));
         assert_eq!(delivered(&mut queues), [1]);
         change(&mut queues, ItemAction::Cancel);
@@ -182,7 +182,7 @@ fn a_later_version_of_a_retried_job_waits_for_its_stop() {
 
 #[test]
 fn a_parent_that_dies_before_a_later_version_still_gets_its_handler() {
-    let mut queues = running(Level::HIGHEST, Some("k"));
+    let mut queues = running(Level::V0_6, Some("k"));
     spawn(&mut queues, ("parts", job(None)), None);
     let child = receive(&mut queues, "parts", 1, None)[0].lease;
     assert_eq!(ack(&mut queues, child), NONE_LOST);
@@ -192,7 +192,7 @@ fn a_parent_that_dies_before_a_later_version_still_gets_its_handler() {
 
 /// Job 1 has failed, and its handler, job 3, runs with the lease that this gives.
 fn handled(dead_queue: Option<&str>) -> (Queues, u64) {
-    let mut queues = running(Level::HIGHEST, None);
+    let mut queues = running(Level::V0_6, None);
     call(&mut queues, JobOp::Remove { queue: "q".into(), which: Which::Ids(vec![2]) }).unwrap();
     if let Some(name) = dead_queue {
         set_texts(&mut queues, name, SettingChanges::default(), TextChanges::default());
@@ -241,7 +241,10 @@ fn move_back(queues: &mut Queues) {
 
 fn moved(queues: &mut Queues, [from, to]: [&str; 2], ids: &[u64]) -> u32 {
     let (queue, to, ids) = (from.into(), Some(to.into()), ids.to_vec());
-    match call(queues, JobOp::Move { queue, to, ids, time: NOW, is_trusted: true }) {
+    match call(
+        queues,
+        JobOp::Move { queue, to, ids, time: NOW, is_trusted: true, way: Way::ByTask },
+    ) {
         Ok(JobReply::Changed(count)) => count,
         other => panic!("{other:?}"),
     }
@@ -370,7 +373,7 @@ fn keyed(task: &str, key: &str) -> Content {
 
 /// Job 1 with the key `k` runs with the lease 1.
 fn running_with_key() -> Queues {
-    let mut queues = lean_at(Level::HIGHEST, 1 << 30);
+    let mut queues = lean_at(Level::V0_6, 1 << 30);
     let texts = TextChanges { on_failure: [("t".into(), true)].into(), ..Default::default() };
     set_texts(&mut queues, "q", SettingChanges::default(), texts);
     send(&mut queues, keyed("t", "k"));
@@ -438,7 +441,7 @@ fn no_move_takes_a_job_that_waits_for_the_handler_of_its_key_or_passes_it() {
 
 #[test]
 fn a_replaced_job_holds_its_group_until_it_has_stopped_and_cannot_be_retried() {
-    let mut queues = running(Level::HIGHEST, Some("k"));
+    let mut queues = running(Level::V0_6, Some("k"));
     change(&mut queues, ItemAction::Cancel);
     send(&mut queues, job(Some("k")));
     assert!(delivered(&mut queues).is_empty());
@@ -453,7 +456,7 @@ fn a_replaced_job_holds_its_group_until_it_has_stopped_and_cannot_be_retried() {
 
 #[test]
 fn the_handler_of_a_cancelled_parent_leaves_its_children_the_whole_time() {
-    let mut queues = running(Level::HIGHEST, None);
+    let mut queues = running(Level::V0_6, None);
     spawn(&mut queues, ("other", job(None)), Some(0));
     change(&mut queues, ItemAction::Cancel);
     assert_eq!(ack(&mut queues, 1), LOST);
@@ -465,7 +468,7 @@ fn the_handler_of_a_cancelled_parent_leaves_its_children_the_whole_time() {
 
 #[test]
 fn a_job_waits_for_the_flow_with_its_key_whose_child_needs_their_group() {
-    let mut queues = running(Level::HIGHEST, Some("k"));
+    let mut queues = running(Level::V0_6, Some("k"));
     spawn(&mut queues, ("q", job(None)), Some(0));
     for (id, lease) in [(3, 2), (1, 3)] {
         tick(&mut queues);
@@ -478,7 +481,7 @@ fn a_job_waits_for_the_flow_with_its_key_whose_child_needs_their_group() {
 
 #[test]
 fn a_child_that_is_retried_during_the_stop_of_its_flow_comes_after_the_handler() {
-    let mut queues = running(Level::HIGHEST, None);
+    let mut queues = running(Level::V0_6, None);
     spawn(&mut queues, ("other", job(None)), Some(0));
     change(&mut queues, ItemAction::Cancel);
     change_in(&mut queues, ("other", 1), ItemAction::CancelQuietly);
@@ -496,7 +499,7 @@ fn a_child_that_is_retried_during_the_stop_of_its_flow_comes_after_the_handler()
 
 #[test]
 fn no_retry_lets_a_job_overtake_the_flow_with_its_key() {
-    let mut queues = running(Level::HIGHEST, Some("k"));
+    let mut queues = running(Level::V0_6, Some("k"));
     spawn(&mut queues, ("other", job(None)), Some(0));
     assert_eq!(change_in(&mut queues, ("q", 2), ItemAction::RetryNow), 0);
     assert_eq!(change_in(&mut queues, ("q", 2), ItemAction::CancelQuietly), 1);
@@ -506,7 +509,7 @@ fn no_retry_lets_a_job_overtake_the_flow_with_its_key() {
 
 #[test]
 fn a_later_version_removes_a_dead_flow_once_its_children_have_ended() {
-    let mut queues = running(Level::HIGHEST, Some("k"));
+    let mut queues = running(Level::V0_6, Some("k"));
     spawn(&mut queues, ("other", job(None)), None);
     release(&mut queues, 1, Released::Dead, "no").unwrap();
     for is_removed in [false, true] {
@@ -518,7 +521,7 @@ fn a_later_version_removes_a_dead_flow_once_its_children_have_ended() {
 
 #[test]
 fn a_child_with_the_key_of_its_parent_does_not_wait_for_it() {
-    let mut queues = running(Level::HIGHEST, Some("k"));
+    let mut queues = running(Level::V0_6, Some("k"));
     call(&mut queues, JobOp::Remove { queue: "q".into(), which: Which::Ids(vec![2]) }).unwrap();
     spawn(&mut queues, ("q", job(Some("k"))), Some(0));
     assert_eq!(delivered(&mut queues), [3]);

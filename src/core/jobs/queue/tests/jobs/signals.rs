@@ -31,7 +31,7 @@ pub(super) fn wait_for(queues: &mut Queues, lease: u64, name: &str) {
 #[test]
 fn other_signals_cannot_shut_out_the_one_that_a_job_waits_for() {
     for (length, most) in [(0, MAX_SIGNALS), (MAX_SIGNAL, 2)] {
-        let mut queues = lean_at(Level::HIGHEST, 1 << 30);
+        let mut queues = lean_at(Level::V0_6, 1 << 30);
         push(&mut queues, "q", &["order"]);
         let lease = receive(&mut queues, "q", 1, None)[0].lease;
         wait_for(&mut queues, lease, "approval");
@@ -52,7 +52,7 @@ fn other_signals_cannot_shut_out_the_one_that_a_job_waits_for() {
 
 #[test]
 fn a_retry_of_dead_jobs_that_names_one_twice_leaves_it_asleep() {
-    let mut queues = lean_at(Level::HIGHEST, 1 << 30);
+    let mut queues = lean_at(Level::V0_6, 1 << 30);
     push(&mut queues, "q", &["order"]);
     let save = checkpoint(receive(&mut queues, "q", 1, None)[0].lease, 1, 9);
     let wait_for = Some(WaitFor { name: "".into(), timeout: Some(60_000), time: NOW });
@@ -70,7 +70,7 @@ fn a_retry_of_dead_jobs_that_names_one_twice_leaves_it_asleep() {
 
 #[test]
 fn a_dead_job_stays_until_its_handler_fits_and_each_gets_one() {
-    let mut queues = lean_at(Level::HIGHEST, 1 << 20);
+    let mut queues = lean_at(Level::V0_6, 1 << 20);
     configure(&mut queues, "failed", SettingChanges::default());
     let texts = TextChanges {
         on_failure: [("t".into(), true)].into(),
@@ -175,7 +175,7 @@ fn a_firing_cancels_an_earlier_job_only_if_that_has_other_arguments_and_waits_fo
 
 #[test]
 fn the_flows_of_a_schedule_with_a_key_never_overlap() {
-    let mut queues = with_keyed_schedule(Level::HIGHEST);
+    let mut queues = with_keyed_schedule(Level::V0_6);
     let first = fire(&mut queues, 10).remove(0);
     // This one is stored, because nothing shows yet that the first is a flow.
     assert_eq!(fire(&mut queues, 20), []);
@@ -189,7 +189,7 @@ fn the_flows_of_a_schedule_with_a_key_never_overlap() {
 
 #[test]
 fn the_refill_of_a_delivery_that_never_began_frees_no_later_one() {
-    let mut queues = lean_at(Level::HIGHEST, 1 << 30);
+    let mut queues = lean_at(Level::V0_6, 1 << 30);
     configure(
         &mut queues,
         "q",
@@ -210,7 +210,7 @@ fn the_refill_of_a_delivery_that_never_began_frees_no_later_one() {
 
 #[test]
 fn jobs_that_no_worker_can_run_leave_the_whole_slots_of_a_rate_to_others() {
-    let mut queues = lean_at(Level::HIGHEST, 1 << 30);
+    let mut queues = lean_at(Level::V0_6, 1 << 30);
     let rate =
         SettingChanges { max_per_period: Some(2), rate_period: Some(1), ..Default::default() };
     configure(&mut queues, "q", rate);
@@ -241,7 +241,7 @@ fn the_refill_of_an_earlier_rate_frees_no_slot_of_the_next() {
         rate_period: Some(seconds),
         ..Default::default()
     };
-    let mut queues = lean_at(Level::HIGHEST, 1 << 30);
+    let mut queues = lean_at(Level::V0_6, 1 << 30);
     push(&mut queues, "q", &["a", "b", "c"]);
     let [first, second] = [rate(2, 3), rate(1, 2)].map(|rate| {
         configure(&mut queues, "q", rate);
@@ -258,7 +258,7 @@ fn the_refill_of_an_earlier_rate_frees_no_slot_of_the_next() {
 
 #[test]
 fn a_failure_handler_moves_only_for_a_caller_that_can_work_there() {
-    let mut queues = lean_at(Level::HIGHEST, 1 << 30);
+    let mut queues = lean_at(Level::V0_6, 1 << 30);
     configure(&mut queues, "victim", SettingChanges::default());
     let texts = TextChanges { on_failure: [("t".into(), true)].into(), ..Default::default() };
     set_texts(&mut queues, "q", SettingChanges::default(), texts);
@@ -268,7 +268,7 @@ fn a_failure_handler_moves_only_for_a_caller_that_can_work_there() {
     assert_eq!(release(&mut queues, job.lease, Released::Dead, "made up"), NONE_LOST);
     for (is_trusted, moved) in [(false, 0), (true, 1)] {
         let (queue, to, ids) = ("q".into(), Some("victim".into()), vec![job.id + 1]);
-        let work = JobOp::Move { queue, to, ids, time: NOW, is_trusted };
+        let work = JobOp::Move { queue, to, ids, time: NOW, is_trusted, way: Way::ByTask };
         assert_eq!(call(&mut queues, work), Ok(JobReply::Changed(moved)));
     }
 }

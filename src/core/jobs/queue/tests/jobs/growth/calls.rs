@@ -148,6 +148,7 @@ impl Driver {
             }
             20 => JobOp::Move {
                 is_trusted: true,
+                way: Default::default(),
                 ids: self.ids(&queue),
                 queue,
                 to: Some(self.queue(true)),

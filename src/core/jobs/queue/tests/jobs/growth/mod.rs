@@ -182,6 +182,7 @@ fn work_off(queues: &mut Queues) {
     while queues.queues.values().filter_map(|it| it.work()).any(|it| it.has_earlier_era()) {
         internal(queues, InternalOp::Sweep { at: queues.clock() });
     }
+    await_stops(queues);
     while queues.counts().1 > 0 {
         let (is_all, before) = (left.len() == names(queues).len(), queues.last_lease);
         left.retain(|queue| {
@@ -194,6 +195,16 @@ fn work_off(queues: &mut Queues) {
             left = names(queues);
             sweep(queues);
         }
+    }
+}
+
+/// A job that ran when it was purged leaves once its worker has stopped.
+fn await_stops(queues: &mut Queues) {
+    while queues.is_overdue() || queues.queues.values().any(|it| it.still_running() > 0) {
+        let at = queues.clock();
+        let is_overdue = queues.is_overdue();
+        let op = if is_overdue { InternalOp::Sweep { at } } else { InternalOp::Tick { from: at } };
+        internal(queues, op);
     }
 }
 
@@ -239,6 +250,7 @@ fn grow_and_drain(has_flows: bool, least: usize) {
         purge(&mut queues, &[State::Leased, State::Delayed, State::Dead]);
         work_off(&mut queues.fork());
         purge(&mut queues, &[State::Ready]);
+        await_stops(&mut queues);
         sweep(&mut queues);
         assert_eq!((queues.counts().1, queues.bodies().bytes()), (0, 0));
         for queue in names(&queues) {

@@ -74,10 +74,14 @@ impl Story {
         self.spawn().wait()
     }
 
-    /// The child of job 1 returns its result.
+    /// The child of job 1 returns its result, unless it has ended with job 1.
     pub(super) fn end_child(&mut self) -> &mut Self {
         assert!(!self.outcome.iter().any(|it| it.starts_with('1')), "{}: 1 is early", self.name);
-        self.finish_part(Vec::new()).family.acks -= 1;
+        let first = listed(&mut self.queues, "q").into_iter().find(|it| it.id == self.id);
+        if first.is_some_and(|it| it.state != State::Dead) {
+            self.finish_part(Vec::new()).family.acks -= 1;
+        }
+        assert_eq!(self.receive("parts"), None, "{}: a child goes on", self.name);
         self
     }
 

@@ -16,7 +16,7 @@ use prost_reflect::DescriptorPool;
 
 use self::flows::Role;
 use self::story::{Setup, Story};
-use self::table::{APART, ENDINGS, FEATURES, PARENT_GOES, ROLES, ROUTES, WAITED};
+use self::table::{APART, ENDINGS, End, FEATURES, ROLES, ROUTES, WAITED};
 use crate::net::proto::DESCRIPTORS;
 
 fn has(names: &str, name: &str) -> bool {
@@ -27,42 +27,20 @@ fn has(names: &str, name: &str) -> bool {
 fn normal(outcome: &str, setup: &Setup, ending: &str) -> Vec<String> {
     let mut jobs = Vec::from_iter(outcome.split_whitespace().map(str::to_owned));
     let is_child = matches!(setup.role, Some(Role::Children | Role::Siblings));
-    if setup.has_handler || setup.job.group.is_none() && (is_child || has(WAITED, ending)) {
+    if setup.has_handler
+        || setup.job.on_failure.is_some()
+        || setup.job.group.is_none() && (is_child || has(WAITED, ending))
+    {
         jobs.sort();
     }
     jobs
 }
 
-/// A schedule skips its firings while a flow has its key. `signals.rs` tests that.
-fn suits(route: &str, setup: &Setup, ending: &str) -> bool {
-    let is_flow =
-        setup.saves || setup.role.is_some() || has(WAITED, ending) || ending.starts_with("join");
-    !(has(route, "SetSchedule") && setup.job.key.is_some() && is_flow)
-}
-
-/// No kept key skips a firing once its job has ended. So job 3 always runs, and so does a job 2 that is sent after a death.
-fn by_route(usual: &str, route: &str, setup: &Setup, ending: &str) -> String {
-    let has_window = setup.queue.key_window.is_some();
-    let keeps_keys = has_window || setup.queue.keep_keys.is_some();
-    let mut jobs = Vec::from_iter(usual.split_whitespace());
-    if has(route, "SetSchedule") && keeps_keys && !jobs.contains(&"3") {
-        jobs.insert(jobs.iter().take_while(|it| !it.contains(':')).count(), "3");
-        if has_window && ending == "resend" {
-            jobs.insert(0, "2");
-        }
-    }
-    jobs.join(" ")
-}
-
-/// With a key and an ordered group, job 2 waits while job 1 is a parent, unless it is a child itself.
-fn by_succession(usual: &str, setup: &Setup, ending: &str) -> String {
-    let is_ordered = setup.job.group.is_some() && setup.queue.max_leased_per_group.is_none();
-    let could_overtake = has("join join-hurry join-retry", ending)
-        || setup.role == Some(Role::Parent) && has("revive resend uncancel", ending);
-    match setup.role {
-        _ if !is_ordered || setup.job.key.is_none() || !could_overtake => usual.to_owned(),
-        Some(Role::Children | Role::Siblings) => usual.replace("1 2", "2 1"),
-        Some(Role::Parent) | None => usual.replace("2 1", "1 2"),
+/// No key skips or replaces a firing, and no firing outdates another. So they end like sends with a bare key.
+fn by_route(usual: &str, route: &str, setup: Setup, end: End) -> String {
+    match has(route, "SetSchedule") && setup.job.key.is_some() {
+        true => Story::play("a bare key", setup.with_bare_key(), ROUTES[0], end),
+        false => usual.to_owned(),
     }
 }
 
@@ -81,16 +59,13 @@ fn each_pair_ends_as_users_expect() {
             for (mix, features) in &mixes {
                 let setup = Setup::of(features);
                 let normal = |outcome: &str| normal(outcome, &setup, ending);
-                wrong.extend(ROUTES.iter().filter(|it| suits(it, &setup, ending)).find_map(
-                    |route| {
-                        let pair = format!("{name} ({mix}), {ending}, by {route}");
-                        let outcome = Story::play(&pair, Setup::of(features), route, *end);
-                        let expected = by_route(expected, route, &setup, ending);
-                        let expected = by_succession(&expected, &setup, ending);
-                        (normal(&outcome) != normal(&expected))
-                            .then(|| format!("{pair}: {outcome:?}, not {expected:?}"))
-                    },
-                ));
+                wrong.extend(ROUTES.iter().find_map(|route| {
+                    let pair = format!("{name} ({mix}), {ending}, by {route}");
+                    let outcome = Story::play(&pair, Setup::of(features), route, *end);
+                    let expected = by_route(expected, route, Setup::of(features), *end);
+                    (normal(&outcome) != normal(&expected))
+                        .then(|| format!("{pair}: {outcome:?}, not {expected:?}"))
+                }));
             }
         }
         for ending in differences.iter().flat_map(|(endings, _)| endings.split_whitespace()) {
@@ -101,39 +76,39 @@ fn each_pair_ends_as_users_expect() {
 }
 
 #[test]
-fn jobs_of_flows_end_like_others_but_never_move_and_no_running_parent_is_replaced() {
+fn jobs_of_flows_end_like_others_but_never_move_and_children_take_no_turns() {
+    let mut wrong = Vec::new();
     for feature in FEATURES {
         for (ending, _, end, _) in ENDINGS {
             for (_, role) in ROLES {
-                let mut plain =
-                    Setup { stays: true, has_dead_queue: false, ..Setup::of(&[feature]) };
-                // Without a group, job 2 is done before an overtaken parent fails, so nothing tells of it.
-                let goes =
-                    has(PARENT_GOES, ending) || *ending == "overtaken" && plain.job.group.is_some();
-                let is_version =
-                    plain.job.replace.take_if(|_| *role == Role::Parent && !goes).is_some();
-                if is_version {
-                    // Its key skips no later version.
-                    (plain.queue.keep_keys, plain.queue.key_window) = (None, None);
+                let plain =
+                    || Setup { stays: true, has_dead_queue: false, ..Setup::of(&[feature]) };
+                let (mut alike, is_parent) = (plain(), *role == Role::Parent);
+                // Only a key that is kept counts for a child, and that of a version skips no later one.
+                if !is_parent && (!alike.keeps_keys() || alike.job.replace.is_some()) {
+                    alike = alike.with_bare_key();
+                    (alike.job.key, alike.job.key_scope) = (None, None);
                 }
                 let pair = format!("{} as {role:?}, {ending}", feature.0);
-                let expected = Story::play(&pair, plain, ROUTES[0], *end);
-                // Job 3 removes it if it is dead by then.
-                let expected = if is_version { expected.replace("1:dead", "") } else { expected };
+                let mut expected = Story::play(&pair, alike, ROUTES[0], *end);
+                // A version whose wait is over at once is still at work if it is a parent.
+                if is_parent && plain().job.replace.is_some() && has("no-wait wait-early", ending) {
+                    expected = "1 2 3".to_owned();
+                }
                 // Topics and schedules start no children.
-                for route in ROUTES.iter().filter(|it| *role == Role::Parent || has(it, "Push")) {
+                for route in ROUTES.iter().filter(|it| is_parent || has(it, "Push")) {
                     let tied = || Setup { role: Some(*role), ..Setup::of(&[feature]) };
-                    if suits(route, &tied(), ending) {
-                        let outcome = Story::play(&pair, tied(), route, *end);
-                        let expected = by_succession(&expected, &tied(), ending);
-                        let [outcome, expected] =
-                            [&outcome, &expected].map(|it| normal(it, &tied(), ending));
-                        assert_eq!(outcome, expected, "{pair}, by {route}");
+                    let outcome = Story::play(&pair, tied(), route, *end);
+                    let expected = by_route(&expected, route, plain(), *end);
+                    if normal(&outcome, &tied(), ending) != normal(&expected, &tied(), ending) {
+                        wrong.push(format!("{pair}, by {route}: {outcome:?}, not {expected:?}"));
+                        break;
                     }
                 }
             }
         }
     }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
 #[test]

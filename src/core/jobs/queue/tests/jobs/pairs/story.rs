@@ -38,6 +38,18 @@ impl Setup {
         setup
     }
 
+    /// The same without what its key does beyond giving turns.
+    pub(super) fn with_bare_key(mut self) -> Self {
+        (self.job.replace, self.job.keep_key, self.job.key_window) = (None, None, None);
+        (self.queue.keep_keys, self.queue.key_window) = (None, None);
+        self
+    }
+
+    pub(super) fn keeps_keys(&self) -> bool {
+        let Self { job, queue, .. } = self;
+        job.keep_key.or(job.key_window).or(queue.keep_keys).or(queue.key_window).is_some()
+    }
+
     pub(super) fn keyed(&mut self) -> &mut Self {
         self.job.key = Some("k".into());
         self
@@ -209,6 +221,7 @@ impl Story {
             dead_queue,
             on_failure,
             task_attempts,
+            undoes: [("mail".into(), Some(false))].into(),
             as_override,
             ..Default::default()
         };

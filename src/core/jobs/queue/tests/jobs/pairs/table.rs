@@ -7,7 +7,7 @@
 use super::super::lean::NOW;
 use super::flows::Role;
 use super::story::{Setup, Story};
-use crate::model::operation::work::ItemAction::{Cancel, CancelQuietly, Remove, Retry, RetryNow};
+use crate::model::operation::work::ItemAction::{Cancel, Remove, Retry, RetryNow};
 use crate::model::operation::work::Released::{Dead, Failed, NotBegun, Snoozed, Untried};
 
 pub(super) type End = fn(&mut Story) -> &mut Story;
@@ -45,8 +45,8 @@ pub(super) const ENDINGS: &[(&str, &str, End, &str)] = &[
     ("join-hurry",   "",                        |it| it.join().change(RetryNow).move_away().pause(false).work().end_child(), "2 1 3"),
     ("join-retry",   "",                        |it| it.join().change(Cancel).change(Retry).pause(false).work().end_child(), "2 1 3"),
     ("join-stall",   "",                        |it| it.join().pass_an_hour().end_child(),        "1 2 3"),
-    ("join-cancel",  "ChangeFlow",              |it| it.join().change(CancelQuietly).end_child(), "2 3 1:dead"),
-    ("join-remove",  "",                        |it| it.join().change(Remove).end_child(),        "2 3"),
+    ("join-cancel",  "ChangeFlow",              |it| it.join().change(Cancel),                  "2 3 1:dead"),
+    ("join-remove",  "",                        |it| it.join().change(Remove),                    "2 3"),
     ("wait-signal",  "SendSignal Save.wait_for", |it| it.wait_for("yes").move_away().pause(false).work().signal(), "2 1 3"),
     ("wait-early",   "Save.read_signal",        |it| it.signal().wait_for("yes"),                 "1 2 3"),
     ("wait-sleep",   "",                        |it| it.wait_for("").pass(5),                     "1 2 3"),
@@ -57,22 +57,19 @@ const AGAIN: &str = "crash fail overtaken stall hurry untried not-begun snooze";
 /// A wait ends the order of a group, and resets the attempts.
 pub(super) const WAITED: &str = "no-wait join join-lost early-ack join-hurry join-retry join-stall wait-signal wait-early wait-sleep";
 const MOVED: &str = "move move-retry move-stall";
-/// A parent fails, snoozes or rests, while a later version waits.
-pub(super) const PARENT_GOES: &str =
-    "crash fail stall hurry snooze reject revive resend move-retry wait-signal wait-sleep";
 const LAST_ATTEMPT: &str = "late-ack crash fail overtaken stall reject";
 
 /// Endings, and the outcome that they have instead.
 type Differences = &'static [(&'static str, &'static str)];
 
-/// Old data never runs after new data, unless it has started children. Then see [`PARENT_GOES`].
+/// Job 1 has the turn until it ends, and a retry takes it again before job 2 has begun.
+const IN_TURNS: Differences =
+    &[(AGAIN, "1 2 3"), (WAITED, "1 2 3"), ("revive resend uncancel", "1 2 3")];
+/// Old data never runs after new data. A parent that waits for its children can finish first.
+#[rustfmt::skip]
 const LATEST_WINS: Differences = &[
-    (AGAIN, "2 3"),
-    (MOVED, "2 3"),
-    (
-        "reject revive resend cancel uncancel join-cancel no-wait wait-signal wait-early wait-sleep",
-        "2 3",
-    ),
+    (AGAIN, "2 3"), (MOVED, "2 3"), ("join join-lost early-ack join-hurry join-stall", "1 2 3"),
+    ("reject revive resend cancel uncancel join-cancel join-retry no-wait wait-signal wait-early wait-sleep", "2 3"),
 ];
 /// The key's job is done once. If it leaves undone, the key is free, and the job does not come back once another has used it.
 #[rustfmt::skip]
@@ -85,6 +82,10 @@ const DONE_ONCE: Differences = &[
 const LETTER_ONCE: Differences = &[
     (DONE, ""), (AGAIN, "1"), ("revive uncancel", "1"), ("cancel join-cancel", "3 1:dead"), ("remove join-remove", "3"),
     (MOVED, "1@other 3"), (WAITED, "1"), ("reject", "3 1@failed:ready"), ("resend", "2 1@failed:ready"),
+];
+const HANDLED: Differences = &[
+    ("reject cancel join-cancel", "h1 2 3 1:dead"),
+    ("revive resend uncancel join-retry", "h1 2 1 3"),
 ];
 /// The key's job is accepted once.
 #[rustfmt::skip]
@@ -104,7 +105,6 @@ pub(super) const FEATURES: &[Feature] = &[
     ("NewItem.delay",                   |it| it.job.delay = Some(5), &[]),
     ("NewItem.due_time",                |it| it.job.due_time = Some(NOW + 5), &[]),
     ("NewItem.priority",                |it| it.job.priority = Some(3), &[]),
-    ("NewItem.key",                     |it| it.job.key = Some("k".into()), &[]),
     ("Save Save.checkpoint Save.progress Save.finished_step", |it| it.saves = true, &[]),
     ("SetQueue.paused",                 |it| it.pauses = true, &[]),
     ("SetQueue.lease_duration",         |it| it.queue.lease = Some(20), &[]),
@@ -116,17 +116,19 @@ pub(super) const FEATURES: &[Feature] = &[
     ("Policy.max_retry_delay",          |it| it.queue.max_retry_delay = Some(1), &[]),
     ("Policy.retry_jitter",             |it| it.queue.retry_jitter = Some(true), &[]),
     ("Policy.keep_arguments",           |it| it.queue.keep_arguments = Some(true), &[]),
-    ("NewItem.key_scope",               |it| it.keyed().job.key_scope = Some("mail".into()), &[]),
     ("SetQueue.as_override SetQueue.clear_overrides", |it| it.overrides = true, &[]),
     ("Policy.max_idle",                 |it| it.queue.max_idle = Some(3), &[]),
 
+    ("NewItem.key",                     |it| it.job.key = Some("k".into()), IN_TURNS),
+    ("NewItem.key_scope",               |it| it.keyed().job.key_scope = Some("mail".into()), IN_TURNS),
+    ("NewItem.key NewItem.group",       |it| it.keyed().job.group = Some("g".into()), IN_TURNS),
     ("NewItem.group",                   |it| it.job.group = Some("g".into()), &[(AGAIN, "1 2 3")]),
     ("Policy.max_leased_per_group",     |it| it.grouped().queue.max_leased_per_group = Some(2), &[("crash hurry", "1 2 3")]),
     ("Policy.rate_per_group",           |it| it.grouped().queue.max_per_group = Some(3_600), &[(AGAIN, "1 2 3")]),
     ("Policy.exempt_wakes",             |it| (it.grouped().queue.max_per_group, it.queue.exempt_wakes) = (Some(3_600), Some(true)),
         &[(AGAIN, "1 2 3")]),
-    ("SetQueue.on_failure",             |it| (it.headers, it.has_handler) = (vec![("task", "mail")], true),
-        &[("reject cancel", "h1 2 3 1:dead"), ("revive resend uncancel join-retry", "h1 2 1 3")]),
+    ("SetQueue.on_failure SetQueue.undoes", |it| (it.headers, it.has_handler) = (vec![("task", "mail")], true), HANDLED),
+    ("NewItem.on_failure",              |it| (it.headers, it.job.on_failure) = (vec![("task", "mail")], Some(true)), HANDLED),
     ("NewItem.ttl",                     |it| (it.job.ttl, it.job.due_time) = (Some(60_000), None),
         &[("stall join-stall", "3 1:dead 2:dead"), ("move-stall", "3 2:dead 1@other:dead")]),
     ("Policy.max_age",                  |it| it.queue.max_age = Some(60), &[("stall join-stall", "3"), ("move-stall", "1@other 3")]),
@@ -138,6 +140,8 @@ pub(super) const FEATURES: &[Feature] = &[
     ("Policy.dead_queue",               |it| it.has_dead_queue = true, &[("reject", "2 3 1@failed:ready")]),
     ("Policy.keep_keys",                |it| it.keyed().queue.keep_keys = Some(300), DONE_ONCE),
     ("Policy.key_window",               |it| it.keyed().queue.key_window = Some(300), SENT_ONCE),
+    ("NewItem.keep_key",                |it| it.keyed().job.keep_key = Some(300), DONE_ONCE),
+    ("NewItem.key_window",              |it| it.keyed().job.key_window = Some(300), SENT_ONCE),
     ("NewItem.replace",                 |it| it.keyed().job.replace = Some(true), LATEST_WINS),
 
     // Bursts. The first one names a difference, so that it does not take the place of the even rate among the neutral features.
@@ -156,7 +160,7 @@ pub(super) const FEATURES: &[Feature] = &[
     ("NewItem.replace Policy.key_window", |it| it.debounced().queue.key_window = Some(300), LATEST_WINS),
 ];
 
-/// How jobs come, and how workers call. No route changes an outcome, except that a schedule ignores kept keys. The last two call as the SQS port does.
+/// How jobs come, and how workers call. No route changes an outcome, except that no key skips or replaces a firing. The last two call as the SQS port does.
 pub(super) const ROUTES: &[&str] = &[
     "Push Release.leases Receive.worker",
     // The calendar ends its delays.
@@ -182,7 +186,7 @@ pub(super) const APART: &[&str] = &[
     "SetQueue.queue Receive.queues Release.queue Subscription.queue Subscription.pattern",
     "Save.lease Save.version Commit.request Batch.queue Batch.topic Batch.items",
     // These change no job.
-    "SetQueue.must_exist SetQueue.must_be_new SetQueue.annotations SetQueue.remove_annotations",
+    "SetQueue.must_exist SetQueue.must_be_new SetQueue.annotations SetQueue.remove_annotations SetQueue.remove_undoes",
     "Receive.wait Receive.as_text Receive.must_exist Commit.must_exist DeleteSchedule Unsubscribe AddTracebacks",
     // The first two only lead to the ending `not-begun`, and the last only admits more.
     "Receive.try_id Receive.unanswered Commit.exceed_limits",
