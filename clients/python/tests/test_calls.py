@@ -68,21 +68,23 @@ def test_a_retry_of_all_items_leaves_those_that_die_again(cluster, client, may_r
     client.push("q", ["x"] * 1_200)
     for _ in range(12):
         bury()
+    client.cancel_flow("q", client.send("q", "cancelled"))
     once = [bury] if may_read else []
 
-    def retry(request):
-        answer = forward(cluster.endpoints[0], "RetryItems", request)
-        while once:
-            once.pop()()
-        return answer
-
     def passed_on(method):
-        return lambda request: forward(cluster.endpoints[0], method, request)
+        def call(request):
+            answer = forward(cluster.endpoints[0], method, request)
+            while once and method == "ChangeItems":
+                once.pop()()
+            return answer
 
-    list_items = passed_on("ListItems") if may_read else refuse("PERMISSION_DENIED", "RIGHT_MISSING")
-    with Fake(RetryItems=retry, ListItems=list_items, ListQueues=passed_on("ListQueues")) as fake:
+        return call
+
+    calls = {method: passed_on(method) for method in ("RetryItems", "ChangeItems", "ListQueues")}
+    find_items = passed_on("FindItems") if may_read else refuse("PERMISSION_DENIED", "RIGHT_MISSING")
+    with Fake(FindItems=find_items, **calls) as fake:
         assert ftqueue.Client(fake.endpoint, timeout=30).retry_items("q") == 1_200
-    assert counts(client, "q") == ((1_100, 0, 0, 100) if may_read else (1_200, 0, 0, 0))
+    assert counts(client, "q") == ((1_100, 0, 0, 101) if may_read else (1_200, 0, 0, 1))
 
 
 def test_options_reach_the_replicas(client):

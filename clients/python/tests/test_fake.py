@@ -104,7 +104,7 @@ def app(fake):
 
 
 @pytest.mark.parametrize("state", ["waiting", "running", "dead"])
-def test_a_replaced_child_counts_as_skipped_unless_it_was_dead(fake, app, state):
+def test_a_child_is_never_replaced(fake, app, state):
     @app.task(key="same", replace=True, queue="index")
     def index(job, is_child):
         if is_child and state == "running":
@@ -120,7 +120,7 @@ def test_a_replaced_child_counts_as_skipped_unless_it_was_dead(fake, app, state)
         fake.run_one(app, raise_errors=False)
     assert index.send(False)
     children = parent.status(id).children
-    assert (children.skipped, children.removed) == ((0, 1) if state == "dead" else (1, 0))
+    assert children == (ftqueue.Children(dead=1) if state == "dead" else ftqueue.Children(live=1))
 
 
 def test_skipped_delays_keep_the_order_of_time(fake, app):

@@ -86,7 +86,7 @@ def test_values_keep_their_classes_through_nested_flows(either, app, echo):
 def test_a_batch_gives_its_task_the_results_and_the_failures(either, app, echo, is_async):
     seen = []
 
-    @app.task(key="{n}", queue="other", priority=2)
+    @app.task(key="{n}", keep_keys=60, queue="other", priority=2)
     def half(job, n: Decimal) -> Decimal:
         assert job.item.priority == 2
         return n / 2

@@ -461,9 +461,9 @@ def test_a_cancelled_flow_shows_what_was_done_and_starts_anew(either, app, echo)
 
     id, key = parent.send(), "k"
     either.run(app, queues=["parents"])
-    assert parent.cancel(key=key, with_children=True) == 3
+    assert parent.cancel(key=key, with_children=True) == 4
     status = parent.status(key=key)
-    assert (status.state, status.done, status.total) == ("dead", 1, 3)
+    assert (status.state, status.done, status.total) == ("dead", 0, 3)
     parent.retry(id, from_start=True)
     either.run(app)
-    assert (parent.result(id), len(starts), parent.cancel(key=key)) == ([0, None, 2], 2, 0)
+    assert (parent.result(id), len(starts), parent.cancel(key=key)) == ([0, 1, 2], 2, 0)

@@ -5,7 +5,7 @@ import functools
 from datetime import UTC, datetime, timedelta
 
 import pytest
-from support import Fake, Refusal, counts, forward
+from support import Fake, Refusal, counts, forward, until
 
 import ftqueue
 from ftqueue import Filter, Key, NewItem
@@ -94,9 +94,12 @@ def test_changes_by_id_with_asyncio(cluster, client):
         assert await other.check_leases([*range(1_000, 1_150), *items]) == [items[0].lease]
         assert [item.last_error for item in await other.find_items("q", Filter(state="dead"))] == ["cancelled"]
         assert await other.change_items("q", "remove", [late]) == 1
+        # It leaves once its worker has stopped.
+        assert (await other.get_queue("q")).dead == 1
+        await other.release(items)
 
     asyncio.run(main(cluster.async_client(timeout=30)))
-    assert counts(client, "q") == (0, 0, 0, 0)
+    until(lambda: counts(client, "q") == (0, 0, 0, 0))
 
 
 def test_a_lost_answer_does_not_retry_an_item_twice(cluster, client):

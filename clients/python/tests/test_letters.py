@@ -76,7 +76,7 @@ def test_a_dead_job_is_outdated_once_a_later_one_with_its_key_has_succeeded(fake
         return mail.status(key="7").state
 
     assert [after(True), after(True), after(False)] == ["dead", "dead", "gone"]
-    with pytest.raises(ftqueue.NotFound):
+    with pytest.raises(ftqueue.Error, match="is outdated.*KEY_USED"):
         mail.retry(key="7")
     assert after(True) == "dead"
 
@@ -93,16 +93,12 @@ def charges(dead_queue="failed"):
 
 
 @pytest.mark.parametrize("dead_queue", ["", "failed"])
-@pytest.mark.parametrize("with_children", [True, False])
-def test_a_task_cancels_its_failed_jobs_and_dead_letters(fake_or_shared, dead_queue, with_children):
+def test_a_task_cancels_its_failed_jobs_and_dead_letters(fake_or_shared, dead_queue):
     app, charge, refund = charges(dead_queue)
 
     def after(sent):
         fake_or_shared.run(app, raise_errors=False)
         return sent
-
-    def cancel(task, **job):
-        return task.cancel(**job, with_children=with_children)
 
     first = after(charge.send())
     after(charge.send())
@@ -110,28 +106,7 @@ def test_a_task_cancels_its_failed_jobs_and_dead_letters(fake_or_shared, dead_qu
     after(refund.send())
     after(refund.send(False))
     charge.send()
-    assert [cancel(charge, id=first), cancel(charge, id=first)] == [1, 0]
-    assert [cancel(charge, key="7"), cancel(charge, key="7"), cancel(refund, key="7")] == [3, 0, 0]
+    assert [charge.cancel(first), charge.cancel(first)] == [1, 0]
+    assert [charge.cancel(key="7"), charge.cancel(key="7")] == [3, 0]
     left = app.client.find_items(dead_queue or "default", Filter(cause="failed"))
     assert [item.task for item in left] == ["refund"]
-
-
-@pytest.mark.parametrize("method", ["GetQueue", "FindItems", "GetItem", "ChangeItems"])
-def test_a_cancel_needs_no_permission_for_the_dead_letter_queue(fake_or_shared, monkeypatch, method):
-    app, _, refund = charges()
-    id = refund.send()
-    fake_or_shared.run(app, raise_errors=False)
-    live, session, denied = refund.send(), type(app.client._session), []
-    call = session.call
-
-    def guarded(self, name, request, *more, **options):
-        if (name, getattr(request, "queue", "")) == (method, "failed"):
-            denied.append(name)
-            raise ftqueue.Denied("no")
-        return call(self, name, request, *more, **options)
-
-    monkeypatch.setattr(session, "call", guarded)
-    assert (refund.cancel(live), denied) == (1, [])
-    refund.send()
-    assert (refund.cancel(key="7"), denied) == (1, [method])
-    assert refund.cancel(id) == (method == "GetItem")

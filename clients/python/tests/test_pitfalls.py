@@ -151,7 +151,8 @@ def test_the_newest_data_of_a_debounce_runs_last(fake_or_shared, app, settings):
         assert render.send(draft)
         fake_or_shared.run(app, raise_errors=False)
     assert ran == [1, 2, 3]
-    assert counts(app.client, "default") == counts(app.client, "failed") == (0, 0, 0, 0)
+    [first] = [*app.client.list_items("default"), *app.client.list_items("failed")]
+    assert (first.body, first.outdated) == (b'{"draft":1}', True)
 
 
 def test_a_result_stays_for_the_time_of_its_own_task(fake_or_shared, app):
@@ -333,14 +334,15 @@ def test_a_mistake_inside_a_job(fake, app, mistake, cure):
 
 
 @pytest.mark.parametrize("by_key", [True, False])
-@pytest.mark.parametrize(("options", "state"), [({}, "dead"), ({"with_children": False}, "delayed")])
-def test_a_cancel_reaches_children_by_default(fake, app, by_key, options, state):
+@pytest.mark.parametrize("options", [{}, {"with_children": False}])
+def test_a_cancel_always_reaches_children(fake, app, caplog, by_key, options):
     child = app.task(lambda job: None, name="child", delay=60)
     parent = app.task(lambda job: job.spawn("one", [child.child()]), name="parent", key="7")
     id = parent.send()
     fake.run(app)
     parent.cancel(**({"key": "7"} if by_key else {"id": id}), **options)
-    assert fake.sent(child)[0].state == state
+    assert fake.sent(child)[0].state == "dead"
+    assert ("ignores with_children=False" in caplog.text) == bool(options)
 
 
 def test_a_client_that_knows_one_of_several_replicas(cluster, caplog):
@@ -539,7 +541,7 @@ def test_each_retry_says_that_a_job_stays_dead_for_its_key(client, app, caplog, 
     client.release(client.receive("default"), dead=True)
     task.send()
     client.ack(client.receive("default"))
-    said = "1 job.s. of queue .* stay dead, because other jobs have used their keys since.* --free"
+    said = "1 job.s. of queue .* stay dead: .* --free"
 
     with pytest.raises(ftqueue.Error, match=said) as raised:
         task.retry(id)

@@ -2,6 +2,7 @@
 
 import asyncio
 import operator
+import secrets
 import subprocess
 import sys
 from datetime import timedelta
@@ -90,7 +91,7 @@ def test_a_subscriber_changes_only_its_own_jobs(fake_or_shared, topics):
     app, index, bill = subscriber(topics)
     app.declare()
     bill.send()
-    assert [index.cancel(key="7"), index.cancel(key="7", with_children=False)] == [0, 0]
+    assert index.cancel(key="7") == 0
     with pytest.raises(ftqueue.NotFound):
         index.signal("7", "go")
     app.publish("doc.new", key="7")
@@ -98,10 +99,12 @@ def test_a_subscriber_changes_only_its_own_jobs(fake_or_shared, topics):
     app.publish("doc.edited", key="7", key_scope="chosen")
     index.using(key="7").send()
     app.publish("shared", key="7")
-    with pytest.raises(ftqueue.Error) as raised:
-        index.signal("7", "go")
-    assert raised.value.reason == "KEY_AMBIGUOUS"
-    assert [index.cancel(key="7"), index.retry(key="7"), index.cancel(key="7", with_children=False)] == [3, 1, 1]
+    index.signal("7", "go")
+    index.signal("7", "go", request_id=secrets.token_hex())
+    jobs = [app.client.get_item("default", id=it.id) for it in app.client.list_items("default")]
+    assert [(it.topic, len(it.saved.signals)) for it in jobs if it.saved] == [("doc.new", 3)]
+    assert [index.cancel(key="7"), index.retry(key="7"), index.cancel(key="7")] == [3, 1, 1]
+    assert [index.retry(jobs[1].id), index.signal(jobs[1].id, "go"), index.cancel(jobs[1].id)] == [1, False, 1]
     assert [it.key_scope for it in app.client.list_items("default", state="ready")] == ["doc.bill", "shared"]
     bill.cancel(bill.using(key="8").send())
     with pytest.raises(ftqueue.NotFound):
@@ -443,12 +446,12 @@ def test_a_handler_of_events_is_told_how_to_get_its_attempts(shared, caplog):
 
 def test_each_join_counts_its_own_skipped_children(fake_or_shared):
     app, seen = ftqueue.App(), {}
-    child = app.task(lambda job: 1, name="child", key="same")
+    child = app.task(lambda job: 1, name="child", key="same", keep_keys=60)
 
     @app.task(keep_result=600)
     def parent(job):
         for name in ("first", "second"):
-            job.spawn(name, child, [{}, {}])
+            job.spawn(name, child.using(key=name), [{}, {}])
             joined = job.join()
             seen[name] = (joined, joined.failed, joined.skipped)
         return job.fold("sum", child, [{}, {}], 0, operator.add)
@@ -462,7 +465,7 @@ def test_each_join_counts_its_own_skipped_children(fake_or_shared):
 def test_a_skipped_child_fails_its_flow_if_its_result_is_expected(fake_or_shared, call):
     app = ftqueue.App(name="shop")
 
-    @app.task(key="same")
+    @app.task(key="same", keep_keys=60)
     def child(job) -> int:
         return 1
 
@@ -482,6 +485,7 @@ def test_a_skipped_child_fails_its_flow_if_its_result_is_expected(fake_or_shared
 
 def test_a_skipped_child_is_only_logged_if_no_result_is_expected(ftqueue_fake, caplog):
     app = ftqueue.App(name="shop")
+    app.queue("default", keep_keys=60)
 
     @app.task(key="{n}")
     def count(job, n: int) -> int:

@@ -1,0 +1,306 @@
+"""Cancel, failure and retry leave an application's books right. Each test is a way in which they once went wrong."""
+
+import threading
+
+import pytest
+from support import until
+from test_flows_backlog import replica, work_until
+
+import ftqueue
+from ftqueue import Filter
+
+
+@pytest.fixture
+def app(shared):
+    return ftqueue.App(name="shop")
+
+
+@pytest.fixture
+def books():
+    return []
+
+
+@pytest.fixture
+def work(shared, app):
+    """Runs the jobs that are ready, and goes on until the condition holds."""
+
+    def run(done=lambda: True, **options):
+        until(lambda: shared.run(app, raise_errors=False, **options) or done())
+
+    return run
+
+
+def noting(books, what):
+    return lambda job, failure, arguments: books.append(f"{what}: {failure.cause}")
+
+
+def order_that_was_refunded(app, books, work, **options):
+    def charge():
+        books.append("charge")
+        return f"payment {len(books)}"
+
+    def ship():
+        if len(books) == 1:
+            raise ftqueue.Reject("the carrier is down")
+        books.append("ship")
+
+    @app.task(on_failure=lambda job, failure, arguments: books.append(f"refund {failure.steps['charge']}"), **options)
+    def order(job):
+        job.step("charge", charge)
+        job.step("ship", ship)
+
+    id = order.send()
+    work(lambda: len(books) == 2)
+    assert books == ["charge", "refund payment 1"]
+    return order, id
+
+
+@pytest.mark.parametrize("dead_queue", ["", "failed"])
+@pytest.mark.parametrize(("undoes", "then"), [(True, ["charge", "ship"]), (False, ["ship"]), (None, [])])
+def test_a_retry_ships_on_no_charge_that_a_handler_has_undone(app, books, work, caplog, dead_queue, undoes, then):
+    app.queue("default", dead_queue=dead_queue)
+    order_that_was_refunded(app, books, work, undoes=undoes)
+    assert app.client.change_items("default", "retry", Filter(state="dead")) == bool(then)
+    work()
+    assert books[2:] == then
+    assert ("undoes" in caplog.text) == (undoes is None)
+
+
+@pytest.mark.parametrize("dead_queue", ["", "failed"])
+@pytest.mark.parametrize("in_bulk", [False, True])
+@pytest.mark.parametrize(("choice", "then"), [("from_start", ["charge", "ship"]), ("resume", ["ship"])])
+def test_without_undoes_the_retry_must_choose(app, books, work, dead_queue, in_bulk, choice, then):
+    app.queue("default", dead_queue=dead_queue)
+    order, id = order_that_was_refunded(app, books, work)
+    with pytest.raises(ftqueue.Error, match="stay dead: .*undoes") as raised:
+        order.retry(id)
+    assert (raised.value.reason, raised.value.outcome) == ("LEFT_DEAD", "executed")
+    with pytest.raises(TypeError, match="either from_start or resume"):
+        order.retry(id, from_start=True, resume=True)
+
+    if in_bulk:
+        assert app.client.change_items("default", "retry", Filter(state="dead"), **{choice: True}) == 1
+    else:
+        assert order.retry(id, **{choice: True}) == 1
+    work()
+    assert books[2:] == then
+
+
+def test_a_retry_of_a_parent_takes_the_child_that_has_killed_it(app, books, work):
+    @app.task
+    def ship(job):
+        if not books:
+            raise ftqueue.Reject("the carrier is down")
+        books.append("ship")
+
+    @app.task(on_failure=noting(books, "refund"), undoes=False)
+    def order(job):
+        job.join(job.spawn("ship", [ship.child()]))
+        books.append("done")
+
+    id = order.send()
+    work(lambda: books)
+    app.client.change_items("default", "retry", [id])
+    work(lambda: not app.client.list_items("default"))
+    assert books == ["refund: failed", "ship", "done"]
+
+
+def test_a_cancelled_run_gives_each_begun_payment_its_handler_and_then_its_own(app, books, work):
+    def record(job, failure, arguments):
+        books.append(f"recorded {failure.steps['pay']}: {failure.cause}")
+
+    @app.task(on_failure=record)
+    def pay(job, user):
+        job.step("pay", lambda: user)
+        job.wait_for("receipt")
+
+    @app.task(on_failure=noting(books, "run"))
+    def monthly(job):
+        job.join(job.spawn("users", [pay.child("ada"), pay.child("bob"), pay.using(delay=3600).child("eve")]))
+
+    id = monthly.send()
+    work()
+    assert monthly.cancel(id) == 4
+    work(lambda: "run: cancelled" in books)
+    assert [*sorted(books[:-1]), books[-1]] == ["recorded ada: cancelled", "recorded bob: cancelled", "run: cancelled"]
+
+
+@pytest.mark.parametrize("cause", ["expired", "cancelled"])
+def test_no_child_runs_after_its_parent_was_undone(app, books, work, cause):
+    hotel = app.task(lambda job: books.append("hotel reserved"), name="hotel", queue="hotels")
+
+    @app.task(on_failure=noting(books, "booking undone"), ttl=3 if cause == "expired" else None)
+    def booking(job):
+        job.join(job.spawn("hotel", [hotel.child()]))
+
+    app.declare()
+    id = booking.send()
+    work(lambda: booking.status(id).children.total, queues=["default"])
+    if cause == "cancelled":
+        app.client.change_items("default", "cancel", [id])
+    work(lambda: books, queues=["default"])
+    work()
+    assert books == [f"booking undone: {cause}"]
+
+
+@pytest.mark.parametrize("by_filter", [False, True])
+def test_a_bulk_retry_runs_no_cancelled_or_expired_charge(app, books, work, by_filter):
+    pay = app.task(lambda job, name: books.append(name), name="pay")
+    pay.send("failed")
+    app.client.release(app.client.receive("default"), dead=True)
+    pay.cancel(cancelled := pay.send("cancelled"))
+    expired = pay.using(ttl=0.001).send("expired")
+    until(lambda: pay.status(expired).state == "dead")
+
+    client = app.client
+    assert (client.change_items("default", "retry", Filter()) if by_filter else client.retry_items("default")) == 1
+    work()
+    assert books == ["failed"]
+    assert client.change_items("default", "retry", Filter(cause="expired")) == 1
+    assert client.retry_items("default", ids=[cancelled]) == 1
+    work()
+    assert sorted(books) == ["cancelled", "expired", "failed"]
+
+
+def test_an_old_address_is_not_stored_after_the_new_one(app, books, work):
+    @app.task(key="user-7")
+    def store(job, address):
+        if address == "old" and not books:
+            raise ftqueue.Reject("the database is down")
+        books.append(address)
+
+    old = store.send("old")
+    work()
+    store.send("new")
+    work()
+    assert app.client.get_item("default", id=old).outdated
+    assert app.client.retry_items("default") == 0
+    with pytest.raises(ftqueue.Error) as raised:
+        store.retry(old)
+    work()
+    assert (raised.value.reason, books) == ("KEY_USED", ["new"])
+
+
+def test_a_draft_that_is_sent_while_an_earlier_one_runs_is_saved_last(app, books, work):
+    second_has_begun = threading.Event()
+
+    @app.task(key="page", replace=True)
+    def save(job, draft):
+        if draft == 1:
+            second = save.send(2)
+            until(lambda: second_has_begun.is_set() or app.client.get_item("default", id=second).waits_for)
+        else:
+            second_has_begun.set()
+        books.append((draft, second_has_begun.is_set()))
+
+    save.send(1)
+    work(lambda: len(books) == 2, concurrency=2)
+    assert books == [(1, False), (2, True)]
+
+
+@pytest.mark.parametrize("end", [{"max_age": 3}, {"replace": True}], ids=["max_age", "replace"])
+def test_a_job_that_holds_a_seat_gets_its_handler_before_it_is_removed(app, books, work, end):
+    @app.task(key="cart", on_failure=lambda job, failure, arguments: books.append(dict(failure.steps)), **end)
+    def hold(job, seat):
+        job.step("seat", lambda: seat)
+        job.wait_for("paid")
+
+    app.declare()
+    id = hold.send("7A")
+    work(lambda: hold.status(id).wait_for)
+    if "replace" in end:
+        hold.send("9C")
+    work(lambda: hold.status(id).state == "gone")
+    assert books == [{"seat": "7A"}]
+
+
+def test_handlers_run_in_a_full_memory(books):
+    app = ftqueue.App()
+
+    def free(job, failure, arguments):
+        job.step("free", books.append, arguments["seat"])
+
+    hold = app.task(lambda job, seat: None, name="hold", on_failure=free)
+    with replica(FTQUEUE_MEMORY="64MiB") as client:
+        app.declare()
+        # Annotations are the cheapest way to take most of the memory.
+        for number in range(280):
+            client.set_queue(f"ballast-{number}", annotations={"text": "x" * 64_000})
+        hold.send_many({"seat": f"{number:0200}"} for number in range(100))
+        running = client.receive("default", max_items=100, lease=600)
+        for queue, count in [("default", 100), ("ballast-0", 100), ("ballast-1", 1), ("default", 1)]:
+            with pytest.raises(ftqueue.Full):
+                while True:
+                    client.push(queue, [ftqueue.NewItem("x" * 250, delay=3600)] * count)
+        client.release(running, dead=True, error="timed out" * 100)
+        work_until(app, lambda: len(set(books)) == 100, raise_errors=True)
+
+
+@pytest.mark.parametrize("own", [True, False])
+def test_a_window_and_a_handler_hold_before_the_first_worker_has_started(app, books, work, own):
+    window = {"key_window": 3600}
+    app.queue("default", **({} if own else window))
+    remind = app.task(
+        lambda job: None, name="remind", key="7", on_failure=noting(books, "no"), **(window if own else {})
+    )
+    id = remind.using(ttl=0.001).send()
+    until(lambda: remind.status(id).state == "dead")
+    assert remind.send() is None
+    work(lambda: books)
+    assert books == ["no: expired"]
+
+
+@pytest.mark.parametrize("dead_queue", ["", "failed"])
+def test_a_flow_that_is_dead_for_the_moment_keeps_a_payment(app, books, work, dead_queue):
+    app.queue("default", dead_queue=dead_queue)
+
+    @app.task(key="customer-7")
+    def dun(job):
+        if not books:
+            books.append("outage")
+            raise ftqueue.Reject("the mail server is down")
+        try:
+            books.append(job.wait_for("paid", timeout=0))
+        except ftqueue.WaitTimeout:
+            books.append("suspended")
+
+    dun.send()
+    work()
+    dun.signal("customer-7", "paid", "thanks")
+    assert dun.retry(key="customer-7") == 1
+    work(lambda: len(books) == 2)
+    assert books == ["outage", "thanks"]
+
+
+def test_a_delayed_send_with_its_key_does_not_stop_a_schedule(app, books, work):
+    report = app.task(lambda job: books.append("report"), name="report", key="report", cron="@every 1s")
+    report.using(delay=3600).send()
+    work(lambda: len(books) >= 2)
+
+
+def test_a_deploy_during_a_scheduled_flow_does_not_stop_its_schedule(ftqueue_fake, books):
+    before, after = ftqueue.App(name="shop"), ftqueue.App(name="shop")
+    schedule = {"name": "report", "key": "report", "cron": "@every 60s"}
+    part = before.task(lambda job: None, name="part", delay=30)
+
+    @before.task(**schedule)
+    def report(job):
+        books.append("before")
+        job.join(job.spawn("parts", [part.child()]))
+
+    after.task(lambda job: books.append("after"), **schedule)
+    ftqueue_fake.run(before, duration=61)
+    ftqueue_fake.run(after, duration=600, raise_errors=False)
+    assert books[0] == "before" and books.count("after") >= 5
+
+
+def test_a_task_changes_no_job_of_another_task_by_its_id(app):
+    remind, invoice = (app.task(lambda job: None, name=name) for name in ("remind", "invoice"))
+    id = invoice.send()
+    assert (remind.cancel(id), invoice.status(id).state) == (0, "ready")
+    with pytest.raises(ftqueue.NotFound):
+        remind.signal(id, "go")
+    assert invoice.cancel(id) == 1
+    with pytest.raises(ftqueue.NotFound):
+        remind.retry(id)
+    assert invoice.retry(id) == 1
