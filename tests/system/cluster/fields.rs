@@ -117,7 +117,9 @@ impl Random {
             }
             for value in values {
                 let mut message = usual(kind);
-                if (kind.name(), field.name()) == ("NewItem", "key_scope") {
+                if kind.name() == "NewItem"
+                    && ["key_scope", "keep_key", "key_window"].contains(&field.name())
+                {
                     message.set_field_by_name("key", usual_value(&Kind::String, 1));
                 }
                 if field.name() == "text" && kind.name() != "Traceback" {
@@ -172,7 +174,7 @@ fn usual(kind: &MessageDescriptor) -> DynamicMessage {
             "cron" => Value::String("0 0 1 1 *".to_owned()),
             "action" | "states" => Value::EnumNumber(1),
             // A worker's call does the most.
-            "mode" => Value::EnumNumber(4),
+            "mode" if kind.name() == "DeclareRequest" => Value::EnumNumber(4),
             "clear_overrides" => Value::String("*".to_owned()),
             // Elsewhere there is a body instead.
             "text" if kind.name() != "Traceback" => continue,
@@ -242,6 +244,7 @@ async fn is_answered(
         for settings in queues.iter_mut().filter_map(Value::as_message_mut) {
             // The usual ones of a `SetQueue` cannot be declared.
             settings.clear_field_by_name("remove_annotations");
+            settings.clear_field_by_name("remove_undoes");
             settings.clear_field_by_name("clear_overrides");
             if removes_items(settings) {
                 settings.set_field_by_name("queue", Value::String("aging".to_owned()));

@@ -15,7 +15,7 @@ use crate::cluster::Cluster;
 use crate::support::files::copy_folder;
 use crate::tool::{Ran, endpoints, run, status, wait_for, words};
 
-const HOLD: (&str, &str) = ("FTQUEUE_HOLD_UPGRADE", "true");
+pub(super) const HOLD: (&str, &str) = ("FTQUEUE_HOLD_UPGRADE", "true");
 
 fn at(cluster: &Cluster, line: &str) -> Ran {
     run(&words(&format!("{line} --endpoints {}", endpoints(cluster))))
@@ -40,13 +40,13 @@ fn text_of_status(cluster: &Cluster) -> String {
     at(cluster, "status").out.replace('\n', " ")
 }
 
-async fn restart(cluster: &mut Cluster, id: usize, settings: &[(&str, &str)]) {
+pub(super) async fn restart(cluster: &mut Cluster, id: usize, settings: &[(&str, &str)]) {
     cluster.replicas[id].stop().await;
     cluster.replicas[id].start_with(settings);
     assert!(cluster.all_serve().await, "a port is in use");
 }
 
-fn until_upgrade(cluster: &Cluster, wanted: impl Fn(&Value) -> bool) -> Value {
+pub(super) fn until_upgrade(cluster: &Cluster, wanted: impl Fn(&Value) -> bool) -> Value {
     wait_for("the upgrade's state", || {
         let upgrade = status(cluster).1["upgrade"].take();
         if wanted(&upgrade) { Ok(upgrade) } else { Err(upgrade) }

@@ -14,6 +14,7 @@ mod format_5;
 mod format_6;
 mod format_7;
 mod held;
+mod held_flows;
 mod inspect;
 mod key_window;
 mod logs;

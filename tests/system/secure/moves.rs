@@ -87,7 +87,8 @@ async fn a_dead_letter_is_shown_and_retried_only_with_rights_where_it_lies() {
         assert_eq!(ready(&admin).await, [1, 0], "before {caller}");
         let seen = site.run(&cluster, caller, &["peek", "to", "--state", "dead"]);
         assert_eq!((seen.exit, seen.out.contains("secret")), (0, caller != "no-read"), "{caller}");
-        if ["no-manage", "no-work", "no-push"].contains(&caller) {
+        let is_barred = ["no-manage", "no-work", "no-push"].contains(&caller);
+        if is_barred {
             let barred = site.run(&cluster, caller, &["retry", "to", "--failed", "--json"]);
             assert_eq!(
                 (barred.exit, barred.out.contains("\"unreached\":1")),
@@ -98,7 +99,7 @@ async fn a_dead_letter_is_shown_and_retried_only_with_rights_where_it_lies() {
         let retried = site.run(&cluster, caller, &["retry", "to", "--error", "no"]);
         assert_eq!(
             (retried.exit, retried.err.contains("letter")),
-            (0, caller != "admin"),
+            (i32::from(is_barred), caller != "admin"),
             "{caller}"
         );
     }

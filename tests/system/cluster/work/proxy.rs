@@ -36,7 +36,7 @@ pub(crate) enum Mode {
     HoldsReceives,
     /// It tells `held` of the first `ChangeItems`, and passes that on once the test tells `answers`.
     HoldsChanges,
-    /// After the first retry in the queue `q`, 100 items die before the caller gets its answer.
+    /// After the first `ChangeItems`, 100 items of the queue `q` die before the caller gets its answer.
     KillsFirstRetried,
 }
 
@@ -126,17 +126,28 @@ fn refusal(code: Code, reason: &str, message: &str) -> Status {
     Status::with_error_details(code, message, details)
 }
 
+async fn kill_hundred(mut replica: QueuesClient<Channel>) -> Result<(), Status> {
+    let receive = ReceiveRequest { queues: vec!["q".into()], max_items: 100, ..Default::default() };
+    let leases =
+        replica.receive(receive).await?.get_ref().items.iter().map(|it| it.lease).collect();
+    replica.release(ReleaseRequest { leases, dead: true, ..Default::default() }).await.map(drop)
+}
+
 macro_rules! service {
     ($($method:ident $asked:ident $answered:ident,)*) => {
         #[tonic::async_trait]
         impl Queues for Proxy {
             $(async fn $method(&self, request: Request<$asked>) -> Answer<$answered> {
                 let mut replica = self.to(stringify!($method));
-                if self.mode == Mode::HoldsChanges && stringify!($method) == "change_items" && self.count("change_items") == 1 {
+                let is_first_change = stringify!($method) == "change_items" && self.count("change_items") == 1;
+                if self.mode == Mode::HoldsChanges && is_first_change {
                     self.held.notify_one();
                     self.answers.notified().await;
                 }
                 let answer = replica.$method(request.into_inner()).await;
+                if self.mode == Mode::KillsFirstRetried && is_first_change {
+                    kill_hundred(replica).await?;
+                }
                 if self.mode == Mode::LosesAll(stringify!($method))
                     || self.mode == Mode::LosesFirst(stringify!($method)) && self.count(stringify!($method)) == 1
                 {
@@ -153,18 +164,6 @@ macro_rules! service {
                     }
                     _ => replica.check_release(request.into_inner()).await,
                 }
-            }
-
-            async fn retry_items(&self, request: Request<RetryItemsRequest>) -> Answer<RetryItemsResponse> {
-                let mut replica = self.to("retry_items");
-                let answer = replica.retry_items(request.into_inner()).await?;
-                if self.mode == Mode::KillsFirstRetried && self.count("retry_items") == 1 {
-                    let receive = ReceiveRequest { queues: vec!["q".into()], max_items: 100, ..Default::default() };
-                    let items = replica.receive(receive).await?.into_inner().items;
-                    let leases = items.iter().map(|item| item.lease).collect();
-                    replica.release(ReleaseRequest { leases, dead: true, ..Default::default() }).await?;
-                }
-                Ok(answer)
             }
 
             async fn receive(&self, request: Request<ReceiveRequest>) -> Answer<ReceiveResponse> {
@@ -190,6 +189,7 @@ service! {
     list_queues ListQueuesRequest ListQueuesResponse,
     list_items ListItemsRequest ListItemsResponse,
     remove_items RemoveItemsRequest RemoveItemsResponse,
+    retry_items RetryItemsRequest RetryItemsResponse,
     commit CommitRequest CommitResponse,
     get_job GetJobRequest GetJobResponse,
     declare DeclareRequest DeclareResponse,
