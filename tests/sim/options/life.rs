@@ -3,6 +3,9 @@
 use super::{Fault, Options};
 use crate::random::Random;
 
+/// With this one, the seeds of jobs that `planted.txt` names hold the upgrade. So later life cycles do not move them.
+const SALT: u64 = 0x6c69_6665_0007_1300;
+
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum LifeCycle {
     /// That of this release.
@@ -35,7 +38,7 @@ impl Options {
         let rises = stop.map_or(LifeCycle::Present, |&(at, node, _)| LifeCycle::Rises { node, at });
         let last = if self.flows { LifeCycle::Present } else { LifeCycle::Avoided };
         let all = [LifeCycle::Frozen, LifeCycle::Present, rises, LifeCycle::Frozen, last, last];
-        Self { life_cycle: Random::new(self.seed ^ 0x6c69_6665_0000_0000).pick(&all), ..self }
+        Self { life_cycle: Random::new(self.seed ^ SALT).pick(&all), ..self }
     }
 
     /// Whether its callers can do what the life cycle of 0.7.0 has changed.

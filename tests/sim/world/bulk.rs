@@ -1,8 +1,12 @@
 //! Work on many items, on machines that are a hundred times too slow. Each kind of it takes far longer than a replica may be
 //! silent, and the view must stay.
 
-use ftqueue::testing::work::{Content, ItemOptions, JobOp, State, Which};
-use ftqueue::testing::{Body, Command, InternalOp, MAX_TRANSFER, PlantedBug, decode_operations};
+use ftqueue::testing::work::{
+    Content, ItemAction, ItemOptions, JobOp, JobReply, Selection, State, Which,
+};
+use ftqueue::testing::{
+    Body, Command, InternalOp, MAX_TRANSFER, PlantedBug, Reply, decode_operations,
+};
 
 use super::{Report, World};
 use crate::options::{MICROSECOND, MILLISECOND, Options, SECOND};
@@ -41,7 +45,13 @@ pub(crate) fn run_bulk(replicas: usize, planted: Option<PlantedBug>) -> Report {
             .flat_map(|node| &node.replica)
             .all(|it| it.service().queues().next_timer().is_none())
     });
-    world.at_once(ITEMS / 1_000, || JobOp::Retry { queue: "q".into(), ids: Vec::new() });
+    // Expired jobs return only by their ids.
+    let mut ids = 1..;
+    world.at_once(ITEMS / 1_000, || {
+        let ids = ids.by_ref().take(1_000).collect();
+        let selection = Selection { ids, states: Default::default(), before_lease: 0 };
+        JobOp::Change { queue: "q".into(), action: ItemAction::Retry, selection }
+    });
     world.at_once(ITEMS / 100, || JobOp::Receive {
         queues: vec!["q".into()],
         most: 100,
@@ -76,8 +86,8 @@ impl World {
         self.at_once(ITEMS / 100, || JobOp::Push { queue: "q".into(), items: items.clone() });
     }
 
-    /// Makes so many calls, which share a message, and waits until all have succeeded.
-    fn at_once(&mut self, count: u64, work: impl Fn() -> JobOp) {
+    /// Makes so many calls, which share a message, and waits until all have succeeded. None may find nothing to change.
+    fn at_once(&mut self, count: u64, mut work: impl FnMut() -> JobOp) {
         let workers = self.workers.as_mut().expect("they were made");
         let calls: Vec<_> = (0..count).map(|_| workers.tell(0, work(), None)).collect();
         calls.iter().for_each(|call| self.ask_work(*call));
@@ -86,7 +96,8 @@ impl World {
         });
         for call in calls {
             let outcome = &self.workers.as_ref().expect("they were made").calls[call].outcome;
-            let is_done = matches!(outcome, Outcome::Executed(it) if it.result.is_ok());
+            let is_idle = |reply: &Reply| matches!(reply, Reply::Job(JobReply::Changed(0)));
+            let is_done = matches!(outcome, Outcome::Executed(it) if it.result.as_ref().is_ok_and(|it| !is_idle(it)));
             assert!(is_done, "work on many items fails: {}", outcome.told());
         }
     }
