@@ -541,7 +541,7 @@ def test_each_retry_says_that_a_job_stays_dead_for_its_key(client, app, caplog, 
     client.release(client.receive("default"), dead=True)
     task.send()
     client.ack(client.receive("default"))
-    said = "1 job.s. of queue .* stay dead: .* --free"
+    said = "1 job.s. of queue .* stay dead: .* is outdated.* free the key"
 
     with pytest.raises(ftqueue.Error, match=said) as raised:
         task.retry(id)
