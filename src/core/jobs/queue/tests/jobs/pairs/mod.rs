@@ -37,8 +37,10 @@ fn normal(outcome: &str, setup: &Setup, ending: &str) -> Vec<String> {
 }
 
 /// No key skips or replaces a firing, and no firing outdates another. So they end like sends with a bare key.
-fn by_route(usual: &str, route: &str, setup: Setup, end: End) -> String {
+fn by_route(usual: &str, route: &str, setup: Setup, (ending, end): (&str, End)) -> String {
     match has(route, "SetSchedule") && setup.job.key.is_some() {
+        // All letters of a schedule can go back at once, so none gets the turn by that.
+        true if setup.has_dead_queue && has("revive resend", ending) => "2 1 3".to_owned(),
         true => Story::play("a bare key", setup.with_bare_key(), ROUTES[0], end),
         false => usual.to_owned(),
     }
@@ -62,7 +64,7 @@ fn each_pair_ends_as_users_expect() {
                 wrong.extend(ROUTES.iter().find_map(|route| {
                     let pair = format!("{name} ({mix}), {ending}, by {route}");
                     let outcome = Story::play(&pair, Setup::of(features), route, *end);
-                    let expected = by_route(expected, route, Setup::of(features), *end);
+                    let expected = by_route(expected, route, Setup::of(features), (ending, *end));
                     (normal(&outcome) != normal(&expected))
                         .then(|| format!("{pair}: {outcome:?}, not {expected:?}"))
                 }));
@@ -99,7 +101,7 @@ fn jobs_of_flows_end_like_others_but_never_move_and_children_take_no_turns() {
                 for route in ROUTES.iter().filter(|it| is_parent || has(it, "Push")) {
                     let tied = || Setup { role: Some(*role), ..Setup::of(&[feature]) };
                     let outcome = Story::play(&pair, tied(), route, *end);
-                    let expected = by_route(&expected, route, plain(), *end);
+                    let expected = by_route(&expected, route, plain(), (ending, *end));
                     if normal(&outcome, &tied(), ending) != normal(&expected, &tied(), ending) {
                         wrong.push(format!("{pair}, by {route}: {outcome:?}, not {expected:?}"));
                         break;

@@ -200,7 +200,10 @@ impl Story {
                     self.call(JobOp::Ack { leases: vec![item.lease] });
                     self.family.acks -= u64::from(item.flow.is_some_and(|it| it.failure.is_some()));
                 }
-                if let [0, _, 0, _] = self.queues.summary(queue).expect(&self.name).counts {
+                let is_stopping = self.queues.queues.values().any(|it| it.still_running() > 0);
+                if let [0, _, 0, _] = self.queues.summary(queue).expect(&self.name).counts
+                    && !is_stopping
+                {
                     break;
                 }
                 self.ticks(1);
