@@ -6,7 +6,7 @@ declare namespace Queues {
   interface PublishResponse { stored?: number; sequence?: string; duplicate?: boolean; dropped?: number }
   interface CommitResponse { skipped?: number; duplicate?: boolean; sequence?: string; ids?: string[]; stored?: number; dropped?: number }
   interface ReceiveResponse { items?: Item[]; sequence?: string; lost?: string[]; acksDone?: boolean }
-  interface Item { id: string; lease?: string; queue?: string; body?: string; text?: string; headers?: Record<string, string>; attempts?: number; lastError?: string; timeLeft?: string; pushTime?: string; state: string; bodyLost?: boolean; group?: string; dueTime?: string; priority?: number; key?: string; replace?: boolean; expireTime?: string; worker?: string; waitsFor?: string; topic?: string; firstTime?: string; source?: Source; moveTime?: string; suspect?: boolean; maxAttempts?: number; task?: string; saved?: Saved; child?: boolean; parent?: JobId; failure?: Failure; keyScope?: string; removeTime?: string }
+  interface Item { id: string; lease?: string; queue?: string; body?: string; text?: string; headers?: Record<string, string>; attempts?: number; lastError?: string; timeLeft?: string; pushTime?: string; state: string; bodyLost?: boolean; group?: string; dueTime?: string; priority?: number; key?: string; replace?: boolean; expireTime?: string; worker?: string; waitsFor?: string; topic?: string; firstTime?: string; source?: Source; moveTime?: string; suspect?: boolean; maxAttempts?: number; task?: string; saved?: Saved; child?: boolean; parent?: JobId; failure?: Failure; keyScope?: string; removeTime?: string; handler?: string; outdated?: boolean }
   interface Source { queue: string; id: string; attempts?: number }
   interface Saved { version?: string; checkpoint?: string; progress?: Progress; children?: Children; wait?: string; signals?: Signal[]; waitFor?: SignalWait }
   interface Progress { done?: string; total?: string }
@@ -14,7 +14,7 @@ declare namespace Queues {
   interface Signal { number: string; name: string; body?: string; sender?: string; sendTime?: string }
   interface SignalWait { name?: string; timeout?: string; endTime?: string; state?: string }
   interface JobId { queue: string; id: string }
-  interface Failure { queue?: string; id?: string; task?: string; cause?: string; error?: string; attempts?: number; key?: string }
+  interface Failure { queue?: string; id?: string; task?: string; cause?: string; error?: string; attempts?: number; key?: string; checkpoint?: string }
   interface AckResponse { lost?: string[]; sequence?: string; duplicate?: boolean }
   interface RenewResponse { lost?: string[]; sequence?: string }
   interface CheckLeasesResponse { cancelled?: string[]; lost?: string[] }
@@ -24,9 +24,10 @@ declare namespace Queues {
   interface ListResultsResponse { results?: ChildResult[]; more?: boolean; children?: Children; sequence?: string; firstFailure?: Failure }
   interface ChildResult { number: string; body?: string; bodyLost?: boolean }
   interface SendSignalResponse { id: string; endedWait?: boolean; sequence?: string; duplicate?: boolean }
-  interface ChangeFlowResponse { jobs?: string; descendants?: string; unreached?: string; gone?: string; nextPageToken?: string; sequence?: string; skipped?: string }
+  interface ChangeFlowResponse { jobs?: string; descendants?: string; unreached?: string; gone?: string; nextPageToken?: string; sequence?: string; skipped?: string; leftDead?: LeftDead[] }
+  interface LeftDead { reason?: string; count?: number; id?: string; message?: string }
   interface SetQueueResponse { queue: Queue; sequence?: string }
-  interface Queue { name: string; queueId?: string; paused?: boolean; leaseDuration?: string; maxAttempts?: number; ready?: string; leased?: string; delayed?: string; dead?: string; policy?: Policy; bytes?: string; annotations?: Record<string, string>; children?: string; waitingParents?: string; waitingForSignals?: string; onFailure?: string[]; overrides?: Overrides; taskAttempts?: Record<string, number>; defaultAttempts?: boolean }
+  interface Queue { name: string; queueId?: string; paused?: boolean; leaseDuration?: string; maxAttempts?: number; ready?: string; leased?: string; delayed?: string; dead?: string; policy?: Policy; bytes?: string; annotations?: Record<string, string>; children?: string; waitingParents?: string; waitingForSignals?: string; onFailure?: string[]; overrides?: Overrides; taskAttempts?: Record<string, number>; defaultAttempts?: boolean; undoes?: Record<string, boolean> }
   interface Policy { maxItems?: string; maxBytes?: string; maxLeased?: number; maxPerHour?: number; maxLeasedPerGroup?: number; retryDelay?: string; maxRetryDelay?: string; retryJitter?: boolean; keepKeys?: string; keepDead?: string; rate?: Rate; maxAge?: string; maxIdle?: string; keyWindow?: string; deadQueue?: string; ratePerGroup?: Rate; exemptWakes?: boolean; keepArguments?: boolean }
   interface Rate { count: number; period: string; burst?: number }
   interface Overrides { settings?: string[]; paused?: boolean; leaseDuration?: string; maxAttempts?: number; policy?: Policy }
@@ -39,16 +40,16 @@ declare namespace Queues {
   interface GetItemResponse { item: Item; sequence?: string }
   interface FindItemsResponse { items?: Item[]; nextPageToken?: string; sequence?: string; ids?: string[]; nextLease?: string; places?: GroupPlace[] }
   interface GroupPlace { behind?: string; turn?: string }
-  interface ChangeItemsResponse { changed?: number; sequence?: string; skipped?: number }
+  interface ChangeItemsResponse { changed?: number; sequence?: string; skipped?: number; leftDead?: LeftDead[] }
   interface GetKeyResponse { taken?: boolean; sequence?: string; holder?: string; keptFor?: string }
   interface FreeKeyResponse { freed?: boolean; sequence?: string; count?: number }
   interface RemoveItemsResponse { removed?: number; sequence?: string }
-  interface RetryItemsResponse { retried?: number; sequence?: string; skipped?: number }
-  interface MoveItemsResponse { moved?: number; sequence?: string; stayed?: number; nextPageToken?: string; skipped?: number }
-  interface MoveItemsByIdResponse { moved?: number; sequence?: string; skipped?: number }
+  interface RetryItemsResponse { retried?: number; sequence?: string; skipped?: number; leftDead?: LeftDead[] }
+  interface MoveItemsResponse { moved?: number; sequence?: string; stayed?: number; nextPageToken?: string; skipped?: number; leftDead?: LeftDead[] }
+  interface MoveItemsByIdResponse { moved?: number; sequence?: string; skipped?: number; leftDead?: LeftDead[] }
   interface SetScheduleResponse { schedule?: Schedule; sequence?: string }
   interface Schedule { queue?: string; name: string; cron: string; timeZone?: string; item?: NewItem; nextTime?: string; lastTime?: string; skipped?: string; lastSkippedTime?: string }
-  interface NewItem { body?: string; text?: string; headers?: Record<string, string>; group?: string; delay?: string; dueTime?: string; priority?: number; key?: string; ttl?: string; replace?: boolean; keyScope?: string; maxAge?: string }
+  interface NewItem { body?: string; text?: string; headers?: Record<string, string>; group?: string; delay?: string; dueTime?: string; priority?: number; key?: string; ttl?: string; replace?: boolean; keyScope?: string; maxAge?: string; keepKey?: string; keyWindow?: string; onFailure?: boolean }
   interface DeleteScheduleResponse { sequence?: string }
   interface ListSchedulesResponse { schedules?: Schedule[]; nextPageToken?: string; sequence?: string }
   interface SubscribeResponse { created?: boolean; sequence?: string; warning?: string }
