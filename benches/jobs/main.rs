@@ -44,6 +44,7 @@ async fn main() {
             (Case::Parked, _) => growth::parked().await,
             (Case::Drain, _) => growth::drain(&options).await,
             (Case::Pauses, _) => pauses::pauses(&options).await,
+            (Case::Cascade, _) => pauses::cascade(&options).await,
         }
     }
     let repeated = support::backlog::calls::REPEATED.load(Ordering::Relaxed);

@@ -58,4 +58,5 @@ pub(crate) enum Case {
     Parked,
     Drain,
     Pauses,
+    Cascade,
 }

@@ -1,15 +1,19 @@
-//! How long snapshots, a backup and a comparison hold up a cluster with many queues.
+//! How long snapshots, a backup and a comparison hold up a cluster with many queues; and the cancel of a large flow.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use ftqueue::testing::proto::change_flow_request::{Action, By};
 use ftqueue::testing::proto::ft_queue_admin_client::FtQueueAdminClient;
-use ftqueue::testing::proto::{Batch, CommitRequest, NewItem, StatusRequest};
+use ftqueue::testing::proto::{
+    Batch, ChangeFlowRequest, CommitRequest, GetQueueRequest, NewItem, RenewRequest, SaveRequest,
+    StatusRequest,
+};
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
 use crate::options::Options;
-use crate::rig::{Rig, leases, name_of, plain_item};
+use crate::rig::{BATCH, Rig, leases, name_of, plain_item};
 use crate::support::backlog::calls::Calls;
 use crate::support::capacity::snapshots::newest;
 use crate::support::figures::{Figures, ms};
@@ -39,6 +43,47 @@ pub(crate) async fn pauses(options: &Options) {
     measure(&rig, "a backup", back_up(&rig)).await;
     measure(&rig, "a comparison", compare(&rig)).await;
     measure(&rig, "snapshots", cause_snapshots(&rig)).await;
+}
+
+/// One parent has `--items` children. It is cancelled, and then retried.
+pub(crate) async fn cascade(options: &Options) {
+    let rig = Rig::start(None).await;
+    let (mut caller, calls) = (rig.caller(), Calls::at(&rig.cluster.replicas[..1]));
+    caller.push(vec![plain_item()]).await;
+    let parent = caller.receive(1, Vec::new()).await.remove(0);
+    let (saves, mut service) = (u64::from(options.items) / BATCH as u64, rig.service().await);
+    for version in 1..=saves {
+        let items = vec![plain_item(); BATCH];
+        let children = vec![Batch { queue: "parts".into(), items, ..Batch::default() }];
+        let (lease, wait) = (parent.lease, (version == saves).then_some(0));
+        let save = &SaveRequest { lease, version, children, wait, ..SaveRequest::default() };
+        calls.make(|mut it| async move { it.save(save.clone()).await }).await.unwrap();
+        if version % 1_000 == 0 {
+            service
+                .renew(RenewRequest { leases: vec![lease], ..RenewRequest::default() })
+                .await
+                .unwrap();
+        }
+    }
+    let children = saves * BATCH as u64;
+    println!("pauses: a flow of {children} children");
+    for (what, action, dead) in
+        [("a cancel", Action::Cancel, children), ("a retry", Action::Retry, 0)]
+    {
+        let change = async {
+            let (queue, by, action) =
+                (parent.queue.clone(), Some(By::Id(parent.id)), action.into());
+            let request = ChangeFlowRequest { queue, by, action, ..ChangeFlowRequest::default() };
+            assert_eq!(service.change_flow(request).await.unwrap().into_inner().jobs, 1);
+            let parts = GetQueueRequest { queue: "parts".into() };
+            while service.get_queue(parts.clone()).await.unwrap().into_inner().queue.unwrap().dead
+                != dead
+            {
+                sleep(Duration::from_millis(100)).await;
+            }
+        };
+        measure(&rig, what, change).await;
+    }
 }
 
 async fn compare(rig: &Rig) {
