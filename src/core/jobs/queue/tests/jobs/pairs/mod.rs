@@ -19,6 +19,9 @@ use self::story::{Setup, Story};
 use self::table::{APART, ENDINGS, End, FEATURES, ROLES, ROUTES, WAITED};
 use crate::net::proto::DESCRIPTORS;
 
+const READY_AT_ONCE: &str = "no-wait wait-early untried not-begun move move-stall";
+const RETRIED: &str = "revive resend uncancel join-retry";
+
 fn has(names: &str, name: &str) -> bool {
     names.split_whitespace().any(|it| it == name)
 }
@@ -93,9 +96,18 @@ fn jobs_of_flows_end_like_others_but_never_move_and_children_take_no_turns() {
                 }
                 let pair = format!("{} as {role:?}, {ending}", feature.0);
                 let mut expected = Story::play(&pair, alike, ROUTES[0], *end);
-                // A version whose wait is over at once is still at work if it is a parent.
-                if is_parent && plain().job.replace.is_some() && has("no-wait wait-early", ending) {
+                let is_version = plain().job.replace.is_some();
+                // A parent that is ready without a failed attempt is still at work, so its version goes on.
+                if is_version && is_parent && has(READY_AT_ONCE, ending) {
                     expected = "1 2 3".to_owned();
+                }
+                // A child replaces no other. But no retry takes a kept key from a later job.
+                if is_version
+                    && !is_parent
+                    && plain().queue.keep_keys.is_some()
+                    && has(RETRIED, ending)
+                {
+                    expected = "2 3 1:dead".to_owned();
                 }
                 // Topics and schedules start no children.
                 for route in ROUTES.iter().filter(|it| is_parent || has(it, "Push")) {
