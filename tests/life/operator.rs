@@ -41,7 +41,10 @@ impl World<'_> {
 
     /// What the operator may touch of all that is listed. Handlers are among it only if the plan has overrides.
     fn listed(&self, is_meant: impl Fn(&Item) -> bool) -> Vec<(Actor, Item)> {
-        let may_touch = |actor: &Actor| self.plan.overrides || matches!(actor, Actor::Job(_));
+        let may_touch = |actor: &Actor| {
+            self.unnoticed != Some(*actor)
+                && (self.plan.overrides || matches!(actor, Actor::Job(_)))
+        };
         let all = self.oracle.listed().filter(|(actor, item)| may_touch(actor) && is_meant(item));
         all.map(|(actor, item)| (actor, item.clone())).collect()
     }

@@ -120,7 +120,7 @@ impl Plan {
         }
         let memory =
             random.per_mille(150).then(|| (random.between(110, 250) << 10, random.below(20)));
-        if memory.is_none() && random.per_mille(30) {
+        if memory.is_none() && seed.is_multiple_of(25) {
             tasks[sent[0]].calls.insert(0, Call::Crowd);
             tasks[sent[0]].calls.push(Call::Join);
         }

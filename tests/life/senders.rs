@@ -100,6 +100,7 @@ impl World<'_> {
         if last == 0 && self.plan.seed.is_multiple_of(4) {
             // A deploy has broken the first firing, which then holds up the later ones.
             self.misfits.insert(Actor::Job(job), self.now + 70);
+            self.unnoticed = Some(Actor::Job(job));
         }
         let next = Occurrence { time: now + interval * 1_000, local: now + interval * 1_000 };
         self.cluster.internal(InternalOp::Fire { version, now, at: now, next });

@@ -41,6 +41,8 @@ pub(crate) struct World<'a> {
     pub(crate) attempts: Vec<Attempt>,
     /// Until when no worker has the code for a job or handler.
     pub(crate) misfits: BTreeMap<Actor, u64>,
+    /// A firing without code that the operator has not noticed, so that only the server can end its wait.
+    pub(crate) unnoticed: Option<Actor>,
     /// How many saves of each job the memory has refused.
     pub(crate) refusals: BTreeMap<Actor, u32>,
     /// The job that starts a crowd of children.
@@ -63,6 +65,7 @@ pub(crate) fn run(plan: &Plan) -> Report {
         now: 0,
         attempts: Vec::new(),
         misfits: BTreeMap::new(),
+        unnoticed: None,
         refusals: BTreeMap::new(),
         crowded: None,
     };
