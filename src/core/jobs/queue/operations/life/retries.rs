@@ -20,9 +20,21 @@ impl Queues {
             self.start_of(job, way)?;
         }
         self.call_back(job, way);
+        // If the retry at the top is given up, the walk that tells this job passes only parents that wait too.
+        for parent in self.unasked_between(job) {
+            self.call_back(parent, Way::ByTask);
+        }
         // Its job must have the turn before this handler can run.
         self.job_of_handler(job).into_iter().for_each(|its| self.advance(its));
         Ok(())
+    }
+
+    /// The ancestors below the topmost dead one that will return with it, and do not wait for that yet.
+    fn unasked_between(&self, job: Link) -> Vec<Link> {
+        let mut path = self.path_to_root(job).unwrap_or_default();
+        path.pop();
+        let is_unasked = |it: &ItemRecord| it.life().retry.is_none() && it.returns_with_parent();
+        path.into_iter().skip(1).filter(|(_, it)| is_unasked(it)).map(|(link, _)| link).collect()
     }
 
     pub(super) fn call_back(&mut self, job: Link, way: Way) {
