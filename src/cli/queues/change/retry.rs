@@ -101,8 +101,10 @@ pub(crate) async fn retry(arguments: RetryArguments) -> io::Result<Exit> {
     let mut bulk = Bulk::new(&arguments.queue, if now { Change::RetryNow } else { Change::Retry });
     // Only `ChangeFlow` restarts a job while an upgrade is held.
     bulk.by_flows = with_children || from_start && is_named;
-    bulk.mode =
-        arguments.resume.then_some(RetryMode::Resume).or(from_start.then_some(RetryMode::Restart));
+    bulk.mode = arguments
+        .resume
+        .then_some(RetryMode::Resume)
+        .or_else(|| from_start.then_some(RetryMode::Restart));
     hint_at_events(&bulk.caller, bulk.queue, filter).await;
     // A key names a flow in any state.
     let names_flows = bulk.by_flows && is_named && !failed && !consent.dry_run;

@@ -126,7 +126,7 @@ impl StoredQueue {
         let holder = if self.settings().key_window > 0 {
             pushed
         } else {
-            holder.or(pushed.filter(|_| seconds == 0))
+            holder.or_else(|| pushed.filter(|_| seconds == 0))
         };
         KeyStatus { holder, kept_for: kept.map(left) }
     }

@@ -50,7 +50,7 @@ fn take_over(record: &mut ItemRecord) {
             *stop = stop.map(|_| Stop::Plain);
             record.change_life(|life| {
                 (life.is_unsettled, life.has_turn) = (true, has_key);
-                life.leaves = life.leaves.or(is_replaced.then_some(Leaving::Replaced));
+                life.leaves = life.leaves.or_else(|| is_replaced.then_some(Leaving::Replaced));
             });
         }
         _ => {}

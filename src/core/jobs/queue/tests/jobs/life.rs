@@ -213,7 +213,7 @@ fn a_job_that_waits_for_other_code_fails_after_30_s_only_if_it_holds_up_a_firing
         let mut began = None;
         while began.is_none() && queues.clock() < 99 {
             for job in receive(&mut queues, "q", 9, None) {
-                began = began.or((job.id == 2).then_some(queues.clock()));
+                began = began.or_else(|| (job.id == 2).then_some(queues.clock()));
                 let error = "waits for a worker with other code: x";
                 release(&mut queues, job.lease, Released::NotBegun(5), error).unwrap();
             }
