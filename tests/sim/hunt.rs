@@ -495,7 +495,8 @@ fn workers_finish_on_a_very_slow_disk() {
 /// A job saves its first long checkpoint at a replica whose file system does not tell its size.
 #[test]
 fn a_first_checkpoint_fits_a_disk_of_unknown_size() {
-    let options = flows_of_old(202_701_020_062_892, LifeCycle::Present);
+    // Only the model counts saves, and it judges them under the frozen rules.
+    let options = flows_of_old(202_701_020_062_892, LifeCycle::Frozen);
     assert!(World::new(options, None).run().probes.of("saved") > 0);
 }
 
