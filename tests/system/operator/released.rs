@@ -289,12 +289,15 @@ fn has_all(value: &Value, held: &Value) -> bool {
 
 /// Each replica has every queue and item of format 4. The kept key and the rate's debt still count.
 fn holds_all_options(cluster: &Cluster) {
-    let held: Value =
+    let mut held: Value =
         serde_json::from_slice(&fs::read(released("format-4-rates/contents.json")).unwrap())
             .unwrap();
+    // The schedule of `sync` is overdue, so its firing can come at any moment. Only that job has a due time there.
+    held[2]["queue"].as_object_mut().unwrap().retain(|key, _| key != "ready" && key != "delayed");
     for id in 0..cluster.replicas.len() {
         let queues = ["mail", "slow", "sync"].map(|name| {
-            let items = objects(cluster, id, &format!("peek {name}"));
+            let mut items = objects(cluster, id, &format!("peek {name}"));
+            items.retain(|it| name != "sync" || it["due_time_ms"].is_null());
             json!({ "queue": objects(cluster, id, &format!("set {name}"))[0], "items": items })
         });
         assert!(has_all(&json!(queues), &held), "{queues:?}");
@@ -327,24 +330,24 @@ async fn directories_of_format_4_open_whole_and_change_their_format() {
     }
 }
 
-/// The backup's schedule is overdue, so this need not wait for a minute. A single replica raises the level before it fires.
+/// The backup's schedule is overdue, and a sent job has its key. A single replica raises the level before it fires.
 #[tokio::test]
-async fn a_firing_that_its_key_blocks_is_shown_as_skipped() {
+async fn only_a_firing_that_has_not_begun_skips_the_next_and_that_is_shown() {
     let cluster = Cluster::start_some(1, &[]);
     restore("format-4-rates", &cluster);
     let cluster = restored(cluster).await;
-    let schedule = wait_for("a firing", || {
-        let schedule = objects(&cluster, 0, "schedule list sync").remove(0);
-        let has_fired = ["last_time_ms", "skipped"].iter().any(|key| !schedule[key].is_null());
-        if has_fired { Ok(schedule) } else { Err(schedule) }
-    });
-    assert!(
-        schedule["last_time_ms"].is_null() && schedule["last_skipped_time_ms"].is_u64(),
-        "{schedule}"
-    );
+    let until_it_has = |key: &str| {
+        wait_for(key, || {
+            let schedule = objects(&cluster, 0, "schedule list sync").remove(0);
+            if schedule[key].is_u64() { Ok(()) } else { Err(schedule) }
+        });
+    };
+    until_it_has("last_time_ms");
+    let at = cluster.replicas[0].grpc.to_string();
+    let set = ["schedule", "set", "sync", "often", "@every 1s", "x", "--key", "sync"];
+    let ran = run(&[&set[..], &["--timeout", "60s", "--endpoints", at.as_str()]].concat());
+    assert_eq!(ran.exit, 0, "{ran:?}");
+    until_it_has("last_skipped_time_ms");
     let (table, note) = printed(&cluster, 0, "schedule list sync");
-    assert!(
-        table.contains("never") && note.starts_with("often of sync was skipped "),
-        "{table}{note}"
-    );
+    assert!(note.starts_with("often of sync was skipped "), "{table}{note}");
 }
