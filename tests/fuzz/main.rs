@@ -37,16 +37,10 @@ fn what_was_changed_is_not_opened() {
 #[test]
 fn operations_have_one_encoding_and_little_memory() {
     run(&Run { target: "operations", feed: operations::feed, random: 4_000, longest: 1_400 })
-        .must_reach(&[
-            "read",
-            "refused",
-            "move with a way",
-            "resume",
-            "undoes",
-            "options of a task",
-        ]);
+        .must_reach(&["read", "refused"]);
 }
 
+/// It also feeds each call to the target for operations. Random bytes would not reach these kinds there.
 #[test]
 fn any_calls_keep_the_invariants_also_across_snapshots() {
     run(&Run { target: "jobs", feed: jobs::feed, random: 1_000, longest: 2_000 }).must_reach(&[
