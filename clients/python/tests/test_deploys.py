@@ -334,6 +334,8 @@ def test_a_firing_is_made_up_although_its_old_job_holds_the_key(client):
     until(lambda: client.list_items("default"))
     fired = client.set_schedule("default", "sweep", "0 3 29 2 *", item).last_time
     deploy("cleanup")
+    # A job with a due time is delayed until the cluster's calendar has passed that.
+    until(lambda: all(it.state != "delayed" for it in client.list_items("default")))
     jobs = [(it.task, it.state, it.due_time) for it in client.list_items("default")]
     assert jobs == [("sweep", "dead", fired), ("cleanup", "ready", fired)]
 
