@@ -74,6 +74,7 @@ impl Service {
         if let Some(end) = end {
             self.skip_firings(end, MOST_FIRINGS, served);
         }
+        self.state.queues.block_firsts(served);
         while !self.state.queues.can_deliver(served) {
             let (due, tick) = self.state.queues.next_chances(served);
             let slot = tick.map(|tick| clock.start + tick.saturating_sub(1) * TICK);
@@ -90,6 +91,7 @@ impl Service {
             clock.now = next.into_iter().flatten().fold(goal, u64::min).max(clock.now + 1);
             queues.jump_to_tick((clock.now - clock.start) / TICK, served);
             self.settle_at(clock);
+            self.state.queues.block_firsts(served);
         }
         self.test_clock = Some(clock);
         clock.now - from

@@ -185,6 +185,17 @@ impl Queues {
         names.iter().filter_map(|name| Some(self.named_queue(name).ok()?.1))
     }
 
+    /// A cluster learns only at a delivery that a job must wait for its key's turn. A test must know before it stops the clock.
+    pub(crate) fn block_firsts(&mut self, names: &[Box<str>]) {
+        for id in Vec::from_iter(names.iter().filter_map(|name| self.find(name))) {
+            self.change(
+                id,
+                |queue, _| while queue.first().is_some_and(|(job, _)| queue.block(job)) {},
+            );
+        }
+        self.go_on();
+    }
+
     /// Whether one of these queues can deliver a job now.
     pub(crate) fn can_deliver(&self, names: &[Box<str>]) -> bool {
         self.all_named(names).any(|queue| queue.available() > 0)
@@ -211,13 +222,7 @@ impl Queues {
     /// Leases the next job of these queues: by priority, and then by the time since which it has waited.
     pub(crate) fn take_next(&mut self, names: &[Box<str>]) -> Option<Item> {
         let ids = self.used(names);
-        for id in &ids {
-            self.change(
-                *id,
-                |queue, _| while queue.first().is_some_and(|(job, _)| queue.block(job)) {},
-            );
-        }
-        self.go_on();
+        self.block_firsts(names);
         let firsts = ids.into_iter().filter_map(|id| {
             let queue = self.queues.get(&id).filter(|queue| queue.allowance() > 0)?;
             let (job, _) = queue.first()?;
