@@ -286,29 +286,7 @@ def test_more_workers_than_notes_keep_their_release_running(client):
     assert state(client) == NEW
 
 
-def test_the_jobs_of_a_renamed_cron_task_do_not_hold_up_its_group(client):
-    def deploy(name):
-        app = ftqueue.App(name="shop")
-        app.task(lambda job: None, name=name, cron="0 3 29 2 *", group="g")
-        return Worker(app)
-
-    def states():
-        return [item.state for item in client.list_items("default")]
-
-    deploy("sweep").leave()
-    fired = client.list_schedules("default")[0].item
-    client.push("default", [fired, fired, ftqueue.NewItem("", headers={"task": "cleanup"}, group="g")])
-    client.send("default", "", headers=fired.headers, group="other", delay=3600)
-    leased = client.receive("default")
-    worker = deploy("cleanup")
-    assert states() == ["leased", "dead", "ready", "delayed"]
-    client.release(leased, untried=True, delay=3600)
-    worker.round()
-    assert states() == ["dead", "dead", "ready", "delayed"]
-    assert [item.headers["task"] for item in client.receive("default")] == ["cleanup"]
-
-
-def test_a_deploy_step_leaves_the_jobs_of_a_deleted_schedule_to_the_workers(client):
+def test_the_jobs_of_a_deleted_schedule_stay(client):
     before, after = ftqueue.App(name="shop"), ftqueue.App(name="shop")
     for app, name in ((before, "sweep"), (after, "cleanup")):
         app.task(lambda job: None, name=name, cron="0 3 29 2 *", group="g")
@@ -319,54 +297,8 @@ def test_a_deploy_step_leaves_the_jobs_of_a_deleted_schedule_to_the_workers(clie
     assert [item.state for item in client.list_items("default")] == ["ready"]
     behind.leave()
     Worker(after)
-    assert [item.state for item in client.list_items("default")] == ["dead"]
-
-
-def test_a_firing_is_made_up_although_its_old_job_holds_the_key(client):
-    def deploy(name):
-        app = ftqueue.App(name="shop")
-        app.task(lambda job: None, name=name, cron="0 3 29 2 *", key="nightly", key_scope="shop")
-        Worker(app).leave()
-
-    deploy("sweep")
-    item = client.list_schedules("default")[0].item
-    client.set_schedule("default", "sweep", "@every 1s", item)
-    until(lambda: client.list_items("default"))
-    fired = client.set_schedule("default", "sweep", "0 3 29 2 *", item).last_time
-    deploy("cleanup")
-    # A job with a due time is delayed until the cluster's calendar has passed that.
-    until(lambda: all(it.state != "delayed" for it in client.list_items("default")))
-    jobs = [(it.task, it.state, it.due_time) for it in client.list_items("default")]
-    assert jobs == [("sweep", "dead", fired), ("cleanup", "ready", fired)]
-
-
-@pytest.mark.parametrize(
-    ("cron", "has_run", "made_up"), [("0 3 29 2 *", False, 1), ("0 3 29 2 *", True, 0), ("0 4 29 2 *", False, 0)]
-)
-def test_a_rollback_makes_up_the_firing_that_a_renamed_task_has_missed(client, cron, has_run, made_up):
-    def deploy(name, cron):
-        app = ftqueue.App(name="shop")
-        app.task(lambda job: None, name=name, cron=cron, key="nightly", group="g")
-        return Worker(app)
-
-    deploy("sweep", cron).leave()
-    client.set_queue("default", keep_keys=3600)
-    client.push("default", [client.list_schedules("default")[0].item])
-    client.ack(client.receive("default"))
-    ahead = deploy("cleanup", "0 3 29 2 *")
-    back = [deploy("sweep", cron), deploy("sweep", cron)]
-    # The schedule fires before the old release has taken over.
-    item = client.list_schedules("default")[0].item
-    client.set_schedule("default", "cleanup", "@every 1s", item)
-    until(lambda: client.list_items("default"))
-    fired = client.set_schedule("default", "cleanup", "0 3 29 2 *", item).last_time
-    if has_run:
-        client.ack(client.receive("default"))
-    ahead.leave()
-    for worker in back:
-        worker.round()
-    assert [(job.headers["task"], job.due_time) for job in client.receive("default")] == [("sweep", fired)] * made_up
-    assert len(client.find_items("default", ftqueue.Filter(task="sweep"))) == made_up
+    assert [item.state for item in client.list_items("default")] == ["ready"]
+    assert [it.name for it in client.list_schedules("default")] == ["cleanup"]
 
 
 def test_a_rollback_ends_a_rate_per_group(client):

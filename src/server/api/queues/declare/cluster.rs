@@ -69,13 +69,6 @@ impl<'a> Cluster<'a> {
         self.execute_as(self.call.clone(), work).await
     }
 
-    /// The same for a push that counts once for this name.
-    pub(super) async fn push_once(&self, name: &str, work: JobOp) -> Result<JobReply, Status> {
-        let mut call = self.call.clone();
-        call.name_once(name);
-        self.execute_as(call, work).await
-    }
-
     /// The same for a change that must not create its queue.
     pub(super) async fn change_existing(&self, work: JobOp) -> Result<JobReply, Status> {
         let mut call = self.call.clone();

@@ -9,7 +9,7 @@ use super::cluster::Cluster;
 use super::neighbours::{Neighbours, owner};
 use super::renames::Survey;
 use super::report::Report;
-use super::{advice, names, orphans, store, tasks};
+use super::{advice, names, store, tasks};
 use crate::model::operation::work::{DECLARED, Schedule};
 use crate::server::callers::Right;
 
@@ -28,7 +28,7 @@ pub(super) async fn store_all(
         let before = queues.iter().flat_map(|it| store::values_before(app, notes, it, &actual));
         notes.write(cluster, before.collect()).await?;
     }
-    let (mut refused, _) = store::store(cluster, app, &queues, report).await?;
+    let (mut refused, _) = store::store(cluster, app, &queues).await?;
     if prunes {
         let others = Neighbours::of(cluster, app).await?.schedules;
         for (queue, present) in cluster.look(queues.clone(), true).await? {
@@ -39,12 +39,10 @@ pub(super) async fn store_all(
                 .filter(|it| is_declared(it) && !own.contains_key(&it.name))
                 .filter(|it| owner(&others, &queue, &it.name).is_none());
             let names = BTreeSet::from_iter(outdated.map(|it| &*it.name));
-            orphans::delete_schedules(cluster, app, notes.as_ref(), &present, &names, report)
-                .await?;
+            store::delete_schedules(cluster, &queue, &names, report).await?;
         }
         // That can have made room.
-        (refused, _) =
-            store::store(cluster, app, &Vec::from_iter(refused.into_keys()), report).await?;
+        (refused, _) = store::store(cluster, app, &Vec::from_iter(refused.into_keys())).await?;
     }
     if let Some((_, why)) = refused.into_values().next() {
         return Err(why);

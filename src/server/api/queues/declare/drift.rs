@@ -12,7 +12,7 @@ use super::notes::{self, Note};
 use super::renames::Survey;
 use super::report::{Report, quoted};
 use super::values::{self, Values};
-use super::{advice, names, orphans, store, tasks};
+use super::{advice, names, store, tasks};
 use crate::core::jobs::queue::Configured;
 use crate::model::operation::work::Schedule;
 use crate::net::proto::difference::Kind;
@@ -33,10 +33,7 @@ pub(super) async fn compare(
         let mut found = Found::new();
         if let Some(present) = actual.get(queue) {
             of_settings(wanted, present, &mut found);
-            let spared = orphans::with_spare_keys(cluster, app, queue).await?;
-            let declared = wanted.schedules.values();
-            let declared = declared.map(|it| spared.get(&it.name).map_or(it, |(spare, _)| spare));
-            of_schedules(declared.collect(), present, &mut found);
+            of_schedules(wanted.schedules.values().collect(), present, &mut found);
             of_other_schedules(wanted, (queue, present), &others, &mut found);
             let stored = notes.as_ref().map_or(&[][..], |it| notes::of(&it.stored, queue));
             of_subscriptions(wanted, present, stored, &mut found);

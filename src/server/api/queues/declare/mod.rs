@@ -5,7 +5,7 @@
 //!
 //! ```text
 //! worker, deploy, drift   a worker's call, a deploy step, a dry run
-//! store, undo, orphans    make a queue as declared, and remove what other releases have left in it
+//! store, undo             make a queue as declared, and remove what other releases have left in it
 //! tasks, renames, advice  failure handlers and max attempts; warnings
 //! releases, names         who owns a queue, and which old subscriptions stay; who can use a name
 //! neighbours              what other apps have declared
@@ -22,7 +22,6 @@ mod marks;
 mod names;
 mod neighbours;
 mod notes;
-mod orphans;
 mod releases;
 mod renames;
 mod report;

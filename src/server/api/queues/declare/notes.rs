@@ -6,7 +6,6 @@
 //! | `worker/…` | running worker; its push is its last sign of life | `release`; `queues`, which it serves |
 //! | `stored/…` | queue that a release has stored | `queue`, `release`; `schedules`, by name; `patterns` |
 //! | `setting/…` | declared setting | `queue`, `setting`; `value`, which it had before |
-//! | `deleted/…` | deleted schedule whose jobs can be left | `queue`, `task`, `group`, `job_key`, `fired`, `successor` |
 //! | `tasks/…`, `moves/tasks` | queue, and app | see `renames` |
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,7 +42,7 @@ pub(super) struct Note {
     pub(super) id: u64,
     #[serde(skip)]
     pub(super) key: String,
-    /// In milliseconds since 1970, like `fired`.
+    /// In milliseconds since 1970.
     #[serde(skip)]
     pub(super) time: u64,
     pub(super) release: String,
@@ -54,11 +53,6 @@ pub(super) struct Note {
     pub(super) patterns: BTreeSet<String>,
     pub(super) setting: String,
     pub(super) value: Json,
-    pub(super) task: String,
-    pub(super) group: String,
-    pub(super) job_key: String,
-    pub(super) fired: u64,
-    pub(super) successor: String,
 }
 
 /// The oldest first. Jobs that make no sense are left out.
@@ -68,10 +62,9 @@ pub(super) struct Notes {
     pub(super) queue: String,
     pub(super) releases: Vec<Note>,
     pub(super) workers: Vec<Note>,
-    /// By queue, like the next two.
+    /// By queue, like the next.
     pub(super) stored: BTreeMap<String, Vec<Note>>,
     pub(super) settings: BTreeMap<String, Vec<Note>>,
-    pub(super) deleted: BTreeMap<String, Vec<Note>>,
     /// The notes of other kinds, by key.
     pub(super) others: BTreeMap<String, Json>,
     /// How many jobs their queue has, and their bytes. None if it is missing.
@@ -200,7 +193,6 @@ impl Notes {
             ("worker", false, _) => &mut self.workers,
             ("stored", false, false) => self.stored.entry(note.queue.clone()).or_default(),
             ("setting", _, false) => self.settings.entry(note.queue.clone()).or_default(),
-            ("deleted", _, false) => self.deleted.entry(note.queue.clone()).or_default(),
             _ => return,
         };
         list.push(note);

@@ -89,12 +89,6 @@ impl<'a> Releases<'a> {
         self.others_in(queue).any(|it| self.is_fresh(it))
     }
 
-    /// Whether a worker with other declarations serves the queue.
-    pub(super) fn is_shared(&self, queue: &str) -> bool {
-        let is_other = |it: &&&Note| self.code_of(&it.release) != Some(&self.app.code);
-        self.workers.iter().filter(is_other).any(|it| self.served_by(it).any(|it| it == queue))
-    }
-
     /// The patterns of another release's note that this one lacks, and that must stay for now.
     ///
     /// An event that no queue gets is lost for good. So a topic stays while its publishers can use an old name, and while a

@@ -8,10 +8,10 @@ use tonic::{Code, Status};
 
 use super::app::App;
 use super::cluster::{AT_ONCE, Actual, Cluster, refusal};
+use super::marks;
 use super::notes::{self, Notes, key_of, new_note};
 use super::report::{Report, quoted};
 use super::values::{self, Values};
-use super::{marks, orphans};
 use crate::core::jobs::queue::Configured;
 use crate::model::operation::work::{JobOp, Schedule};
 use crate::net::proto::NewItem;
@@ -45,25 +45,13 @@ pub(super) async fn store(
     cluster: &Cluster<'_>,
     app: &App,
     queues: &[String],
-    report: &mut Report,
 ) -> Result<(Refused, Vec<String>), Status> {
     let targets = queues.iter().filter_map(|it| implied_dead_queue(app, it).map(str::to_owned));
     let mut actual = cluster.look(targets.collect(), false).await?;
     actual.extend(cluster.look(queues.to_vec(), true).await?);
     let (mut settings, mut rest) = (Vec::new(), Vec::new());
     for queue in queues {
-        let spared = orphans::with_spare_keys(cluster, app, queue).await?;
-        for mut work in app.wanted(queue).operations(queue) {
-            if let JobOp::SetSchedule { schedule, .. } = &mut work
-                && let Some((spare, task)) = spared.get(&schedule.name)
-            {
-                report.say_once(
-                    [queue, &schedule.name],
-                    Level::Warning,
-                    why_spare(queue, spare, task),
-                );
-                *schedule = spare.clone();
-            }
+        for work in app.wanted(queue).operations(queue) {
             if is_in_force(&work, actual.get(queue)) {
                 continue;
             }
@@ -95,13 +83,22 @@ pub(super) async fn store(
     Ok((refused, counts.into_keys().cloned().collect()))
 }
 
-fn why_spare(queue: &str, schedule: &Schedule, task: &str) -> String {
-    let key = schedule.item.options().key.unwrap_or_default();
-    let [name, queue, key, task] = [&schedule.name, queue, &key, task].map(quoted);
-    format!(
-        "schedule {name} of queue {queue} uses the key {key} for now, because the task {task}, which this app lacks, holds its \
-         own. Once that task has no job left, the next declaration returns to the declared key"
-    )
+/// Deletes schedules of a queue, once the app's own are stored. Their jobs stay.
+pub(super) async fn delete_schedules(
+    cluster: &Cluster<'_>,
+    queue: &str,
+    names: &BTreeSet<&str>,
+    report: &mut Report,
+) -> Result<(), Status> {
+    let delete = |name: &&str| JobOp::DeleteSchedule { queue: queue.into(), name: (*name).into() };
+    let results = cluster.execute_all(names.iter().map(delete).collect()).await;
+    for (name, result) in names.iter().zip(results) {
+        result?;
+        let (name, queue) = (quoted(name), quoted(queue));
+        let text = format!("deleted schedule {name} of queue {queue}: the app no longer has it");
+        report.say(Level::Info, text);
+    }
+    Ok(())
 }
 
 /// One refusal stands for the rest of its kind, so that a thousand schedules do not cost a thousand operations in each round.

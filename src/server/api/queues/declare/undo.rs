@@ -11,7 +11,7 @@ use super::notes::{self, Note};
 use super::releases::{Releases, covers};
 use super::report::{Report, quoted};
 use super::values::{self, DEAD_QUEUE, Values};
-use super::{marks, orphans};
+use super::{marks, store};
 use crate::core::jobs::queue::Configured;
 use crate::model::operation::work::{JobOp, TopicPattern};
 use crate::net::proto::notice::Level;
@@ -92,9 +92,7 @@ impl<'a> Undo<'a> {
         }
         if let Some(present) = actual.get(queue) {
             schedules.retain(|name| present.schedules.contains_key(*name));
-            let notes = Some(self.releases.notes);
-            orphans::delete_schedules(self.cluster, self.app, notes, present, &schedules, report)
-                .await?;
+            store::delete_schedules(self.cluster, queue, &schedules, report).await?;
             self.has_removed |= !schedules.is_empty();
             let is_gone =
                 |it: &&TopicPattern| lost.contains(it.as_str()) && !staying.contains(it.as_str());

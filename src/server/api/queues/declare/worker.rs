@@ -16,7 +16,7 @@ use super::report::{ROUND, Report, about, quoted};
 use super::store::{self, Refused};
 use super::undo::Undo;
 use super::values::Values;
-use super::{advice, names, orphans, tasks};
+use super::{advice, names, tasks};
 use crate::model::operation::work::JobOp;
 use crate::net::proto::NewItem;
 use crate::net::proto::notice::Level;
@@ -57,7 +57,7 @@ pub(super) async fn renew(
     if let Some(releases) = releases.as_ref().filter(|_| trouble.is_none()) {
         trouble = releases.notes.write(cluster, notes_of(app, releases, &due, &actual)).await?;
     }
-    let (mut refused, changed) = store::store(cluster, app, &due, report).await?;
+    let (mut refused, changed) = store::store(cluster, app, &due).await?;
     let mut unsettled = BTreeSet::new();
     if let Some(releases) = releases.as_ref().filter(|_| trouble.is_none()) {
         unsettled.extend(due.iter().filter(|it| releases.is_early() || releases.is_contested(it)));
@@ -68,8 +68,7 @@ pub(super) async fn renew(
             .await?;
         subscribe_to_old_names(cluster, app, releases).await?;
         if clean(cluster, app, releases, &due, report).await? {
-            (refused, _) =
-                store::store(cluster, app, &Vec::from_iter(refused.into_keys()), report).await?;
+            (refused, _) = store::store(cluster, app, &Vec::from_iter(refused.into_keys())).await?;
         }
     }
     // Without its own note, a worker cannot tell who is silent, because the cluster may take those of nobody.
@@ -222,21 +221,6 @@ async fn clean(
         // The other release's note stays, so only one of this release shows it that its queue was undone.
         if stays && !owns && !releases.was_last_in(&app.release, queue) {
             releases.notes.write(cluster, vec![note_of_queue(app, queue)]).await?;
-        }
-    }
-    let again = match undo.has_removed {
-        true => Some(Notes::read(cluster, releases.notes.queue.clone()).await?),
-        false => None,
-    };
-    let deleted = &again.as_ref().unwrap_or(releases.notes).deleted;
-    for &queue in &queues {
-        for note in notes::of(deleted, queue) {
-            if cluster.may(Right::Manage, queue)
-                && !releases.is_shared(queue)
-                && orphans::settle(cluster, app, note, report).await?
-            {
-                undo.done.push(note.id);
-            }
         }
     }
     releases.notes.remove(cluster, undo.done).await?;
