@@ -167,8 +167,9 @@ impl Client {
             body: it.body,
             body_lost: it.body_lost,
         };
-        self.call(ListResultsRequest { by, after, page_size: page(size, None).0 }).await.typed(
-            |answer| {
+        self.call(ListResultsRequest { by, after, page_size: page(size, None).0, join: None })
+            .await
+            .typed(|answer| {
                 let entries = answer.results.into_iter().map(result).collect();
                 Some(Results {
                     entries,
@@ -176,7 +177,6 @@ impl Client {
                     children: answer.children.unwrap_or_default().into(),
                     first_failure: answer.first_failure.map(JobFailure::from),
                 })
-            },
-        )
+            })
     }
 }

@@ -142,6 +142,7 @@ impl Children {
     }
 
     /// Such as `2 are dead` and `1 was removed`.
+    #[cfg(feature = "server")]
     pub(crate) fn failures(&self) -> Vec<String> {
         let kinds = [
             (self.dead, "is dead", "are dead"),

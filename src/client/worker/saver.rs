@@ -10,7 +10,10 @@ use tokio::time::{Instant, sleep};
 use super::patience::{OTHER_CODE, first_due, next_try_for_permission, next_try_for_space};
 use super::{FIRST_PAUSE, PAUSE, Trouble, Worker};
 use crate::client::{Answered, CallError, Children, Job, Release, Results, ResultsOf};
-use crate::net::proto::{Progress, SaveRequest, SaveResponse, SignalWait};
+use crate::net::proto::{
+    Join, ListResultsRequest, Progress, SaveRequest, SaveResponse, SignalWait, Verdict,
+    list_results_request,
+};
 
 /// How long work that must not be repeated waits for space. Parents and results can hold that space, so not for ever.
 pub(super) const WAIT_FOR_SPACE: Duration = Duration::from_secs(60);
@@ -198,6 +201,21 @@ impl Saver {
 
     pub(super) async fn results_after(&self, number: u64) -> Result<Results, Stop> {
         let list = || self.worker.client.list_results(ResultsOf::Lease(self.lease), PAGE, number);
+        self.read(list).await
+    }
+
+    /// None if children are live again, or have given results after this number.
+    pub(super) async fn verdict(&self, after: u64, join: Join) -> Result<Option<Verdict>, Stop> {
+        let by = Some(list_results_request::By::Lease(self.lease));
+        let request = ListResultsRequest { by, after, page_size: 1, join: Some(join) };
+        let ask = || async { self.worker.client.call(request.clone()).await.typed(Some) };
+        Ok(self.read(ask).await?.verdict)
+    }
+
+    async fn read<T, F>(&self, list: impl Fn() -> F) -> Result<T, Stop>
+    where
+        F: Future<Output = Result<Answered<T>, CallError>>,
+    {
         // A grant can take days, so the job does not wait for it in its slot.
         let is_denied = |error: &CallError| error.code() == "PERMISSION_DENIED";
         self.insist(BRIEFLY, is_denied, list).await.map_err(|error| match is_denied(&error) {

@@ -21,8 +21,9 @@ declare namespace Queues {
   interface ReleaseResponse { lost?: string[]; sequence?: string }
   interface AddTracebacksResponse { sequence?: string }
   interface SaveResponse { children?: Children; sequence?: string; duplicate?: boolean; waits?: boolean }
-  interface ListResultsResponse { results?: ChildResult[]; more?: boolean; children?: Children; sequence?: string; firstFailure?: Failure }
+  interface ListResultsResponse { results?: ChildResult[]; more?: boolean; children?: Children; sequence?: string; firstFailure?: Failure; verdict?: Verdict }
   interface ChildResult { number: string; body?: string; bodyLost?: boolean }
+  interface Verdict { bad?: string; skipped?: string; failed?: string; excused?: string; error?: string }
   interface SendSignalResponse { id: string; endedWait?: boolean; sequence?: string; duplicate?: boolean }
   interface ChangeFlowResponse { jobs?: string; descendants?: string; unreached?: string; gone?: string; nextPageToken?: string; sequence?: string; skipped?: string; leftDead?: LeftDead[] }
   interface LeftDead { reason?: string; count?: number; id?: string; message?: string }

@@ -77,7 +77,7 @@ async fn a_result_that_is_damaged_everywhere_holds_back_no_other() {
     let mut site = with_results_in_files().await;
     damage(&mut site, [&body(2); 3]).await;
     let by = Some(list_results_request::By::Job(JobId { queue: "flows".into(), id: 1 }));
-    let request = ListResultsRequest { by, after: 0, page_size: 3 };
+    let request = ListResultsRequest { by, page_size: 3, ..Default::default() };
     let list =
         async || connect(&site).await.list_results(request.clone()).await.map_err(|it| it.code());
     let page = until("the loss is known", list).await.into_inner();
@@ -109,7 +109,7 @@ async fn a_flow_outlives_a_restart_a_lost_disk_and_a_restore() {
         let request = ListResultsRequest {
             by: Some(list_results_request::By::Lease(lease)),
             after,
-            page_size: 0,
+            ..Default::default()
         };
         let page = client.list_results(request).await.unwrap().into_inner();
         assert!((1..=16).contains(&page.results.len()));

@@ -59,7 +59,7 @@ pub(crate) struct RetryArguments {
     #[arg(long)]
     now: bool,
 
-    /// Go on after the saved steps, whatever the failure handlers have undone
+    /// Go on after the saved steps where a task's `undoes` cannot decide
     #[arg(long, conflicts_with_all = ["now", "from_start"])]
     resume: bool,
 

@@ -12,8 +12,8 @@ use super::log::FAILED;
 use super::run::{Run, Turn};
 use super::spawn::Spawn;
 use crate::client::worker::results::Labelled;
-use crate::client::{ChildResult, Children, JobFailure, NewJob, Release, Trouble};
-use crate::net::proto::SaveRequest;
+use crate::client::{ChildResult, NewJob, Release, Trouble};
+use crate::net::proto::{Join, SaveRequest, Verdict};
 
 /// No result has a higher number. So the page after it has only the counts and the first failure, which need no permission.
 const AFTER_ALL: u64 = 1 << 62;
@@ -40,8 +40,8 @@ impl Flow {
     /// Waits for the children since the previous join. Gives their results in the order of the inputs, and then those of
     /// siblings. The results stay in the cluster until this job ends: for very many, use [`Self::fold`].
     ///
-    /// A child that was skipped for its key, or acked without a result, is no failure if `T` accepts `null` for it, as an
-    /// `Option` or `()` does.
+    /// A child that was skipped for its key gives that key's kept result. A child without a result is no failure if `T`
+    /// accepts `null` for it, as an `Option` or `()` does.
     ///
     /// The worker needs `read` or `work` on the children's queues. Without that, the job waits until it is granted.
     ///
@@ -135,9 +135,8 @@ impl Flow {
             return Err(self.run.wait(0));
         }
         turn.log.children = children;
-        // The counts do not tell a skipped child from a skipped sibling.
-        let needs_all = !options.unlabelled && !options.siblings && !accepts_null::<T>();
-        let verdict = turn.judge(allows_failures, if needs_all { u64::MAX } else { 0 }).await?;
+        let needed = if options.unlabelled || accepts_null::<T>() { 0 } else { u64::MAX };
+        let verdict = turn.judge(allows_failures, (needed, options.siblings)).await?;
         turn.value().map(|value| verdict.with(value)).inspect(|_| turn.end())
     }
 }
@@ -157,7 +156,7 @@ impl Run {
             }
             turn.results_after(AFTER_ALL).await?;
         }
-        turn.verdict(false, (0, 0))?;
+        turn.verdict(AFTER_ALL, Join::default()).await?;
         turn.end();
         Ok(())
     }
@@ -173,7 +172,7 @@ impl Run {
         }
         let (end, got) =
             if replays { (turn.entry.through, Some(turn.entry.got)) } else { (u64::MAX, None) };
-        (turn.entry.through, turn.entry.got) = (turn.log.through, 0);
+        (turn.entry.through, turn.entry.got, turn.entry.lost) = (turn.log.through, 0, 0);
         let (mut values, mut siblings, mut more) = (HashMap::new(), Vec::new(), true);
         while more && turn.entry.through < end {
             let page = turn.results_after(turn.entry.through).await?;
@@ -197,7 +196,7 @@ impl Run {
         turn.log.keeps_results |= !labels.is_empty();
         let gaps = labels.end - labels.start - values.len() as u64;
         let needed = if accepts_null::<T>() { 0 } else { gaps };
-        let verdict = turn.judge(allows_failures, needed).await?;
+        let verdict = turn.judge(allows_failures, (needed, false)).await?;
         turn.end();
         Ok(verdict.with(labels.map(|label| values.remove(&label)).chain(siblings).collect()))
     }
@@ -238,6 +237,7 @@ impl Turn<'_> {
         labels: &Range<u64>,
     ) -> Result<Option<(Option<u64>, T)>, Release> {
         self.entry.through = result.number;
+        self.entry.lost += u64::from(result.body.is_empty());
         let Ok(Labelled::<Value> { child, value, siblings }) = serde_json::from_slice(&result.body)
         else {
             return Ok(None);
@@ -258,11 +258,17 @@ impl Turn<'_> {
     }
 
     /// Gives how many children have failed. Saves that, unless it makes the job dead: a retry then judges again.
-    async fn judge(&mut self, allows_failures: bool, needed: u64) -> Result<Joined<()>, Release> {
+    async fn judge(
+        &mut self,
+        allow_failures: bool,
+        (needed, has_siblings): (u64, bool),
+    ) -> Result<Joined<()>, Release> {
         let is_new = self.entry.failed.is_none();
         let missing =
             (self.log.labels.end - self.log.labels.start).saturating_sub_signed(self.entry.got);
-        let verdict = self.verdict(allows_failures, (missing, needed))?;
+        let (needed, lost) = (needed.min(missing), self.entry.lost);
+        let join = Join { missing, needed, lost, allow_failures, has_siblings, ..Join::default() };
+        let verdict = self.verdict(self.entry.through, join).await?;
         if is_new {
             self.save(SaveRequest::default()).await?;
         }
@@ -270,57 +276,31 @@ impl Turn<'_> {
         Ok(verdict)
     }
 
-    /// Of the `missing` results, nothing excuses the `needed` ones, except a skip if failures are allowed.
-    fn verdict(
-        &mut self,
-        allows_failures: bool,
-        (missing, needed): (u64, u64),
-    ) -> Result<Joined<()>, Release> {
-        let (children, is_new) = (self.log.children, self.entry.failed.is_none());
-        if is_new && children.live > 0 {
-            return Err(self.run.wait(0));
+    /// The cluster judges, unless the entry has its verdict. This run has read the results through the number `after`.
+    async fn verdict(&mut self, after: u64, join: Join) -> Result<Joined<()>, Release> {
+        if self.entry.failed.is_none() {
+            let join = Join { bad_before: self.log.bad, skipped_before: self.log.skipped, ..join };
+            let verdict = match self.log.children {
+                children if children.live > 0 => None,
+                children if children.failed() + join.missing == 0 => Some(Verdict::default()),
+                _ => Box::pin(self.run.saver.verdict(after, join))
+                    .await
+                    .map_err(|stop| self.run.stop(stop))?,
+            };
+            let Verdict { bad, skipped, failed, excused, error } =
+                verdict.ok_or_else(|| self.run.wait(0))?;
+            if !error.is_empty() {
+                return Err(self.run.die(error));
+            }
+            (self.entry.bad, self.entry.skipped) = (bad, (bad > 0).then_some(skipped));
+            (self.entry.failed, self.entry.excused) = (Some(failed), excused);
         }
-        let bad = children.failed().saturating_sub(self.log.bad);
-        if is_new {
-            self.entry.bad = children.failed();
-            self.entry.skipped = (self.entry.bad > 0).then_some(children.skipped);
+        let failed = self.entry.failed.unwrap_or(0).saturating_sub(self.entry.excused);
+        // The program that saved this verdict has allowed failures.
+        if failed > 0 && !join.allow_failures {
+            return Err(self.run.die(format!("{failed} {FAILED}")));
         }
         let skipped = self.log.skipped_by(&self.entry).saturating_sub(self.log.skipped);
-        let gaps = *self.entry.failed.get_or_insert_with(|| missing.max(bad));
-        // Results are numbered from 1. So a gap is a plain ack, and no lost result, only if more children are done than that.
-        let spare = gaps.saturating_sub(needed);
-        let acked = children
-            .done
-            .saturating_sub(self.entry.through)
-            .min(gaps.saturating_sub(bad))
-            .min(spare);
-        if is_new {
-            self.entry.excused = (skipped + acked).min(if allows_failures { gaps } else { spare });
-        }
-        let failed = gaps.saturating_sub(self.entry.excused);
-        if failed > 0 && !allows_failures {
-            let counted = (skipped + acked).saturating_sub(self.entry.excused);
-            let mut causes = Children { skipped: counted, ..children }.failures();
-            let silent = missing.saturating_sub(bad + acked);
-            causes.extend((silent > 0).then(|| format!("{silent} gave no result")));
-            let first = self.log.first_failure.as_ref().map(describe).unwrap_or_default();
-            return Err(self.run.die(format!("{failed} {FAILED}: {}{first}", causes.join(", "))));
-        }
         Ok(Joined { value: (), failed, skipped })
     }
-}
-
-/// A last error has 1,000 bytes. That of a failed join ends with its first cause, so its end stays whole at any depth.
-fn describe(JobFailure { id, task, error, .. }: &JobFailure) -> String {
-    let (head, tail) = if error.contains(FAILED) { (50, 600) } else { (250, 200) };
-    let error = match error.len() > head + tail {
-        true => {
-            let (end, start) =
-                (error.floor_char_boundary(head), error.ceil_char_boundary(error.len() - tail));
-            format!("{}…{}", &error[..end], &error[start..])
-        }
-        false => error.clone(),
-    };
-    let task = task.as_ref().map(|task| format!(" of task {task}")).unwrap_or_default();
-    format!("; the first is job {id}{task}: {error}")
 }

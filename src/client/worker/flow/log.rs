@@ -12,7 +12,7 @@ use serde_json::Value;
 use super::inputs::Inputs;
 use crate::client::worker::results::{LONGEST, is_default};
 use crate::client::worker::saver::NO_SPACE;
-use crate::client::{Children, Job, JobFailure, Release, WaitState};
+use crate::client::{Children, Job, Release, WaitState};
 
 /// The error of a failed join has these words.
 pub(super) const FAILED: &str = "of its children failed";
@@ -101,7 +101,10 @@ pub(super) struct Entry {
     pub(super) bad: u64,
     #[serde(skip_serializing_if = "is_default")]
     pub(super) skipped: Option<u64>,
-    /// It includes skipped children.
+    /// How many results had no body.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) lost: u64,
+    /// It includes all children without a result.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) failed: Option<u64>,
     /// How many of `failed` are no failure: skipped or plainly acked ones whose results were not needed. A stored verdict keeps its count.
@@ -144,7 +147,6 @@ pub(super) struct Log {
     /// As of the latest response.
     pub(super) children: Children,
     /// As of the latest page of results.
-    pub(super) first_failure: Option<JobFailure>,
     /// The labels that no join has covered.
     pub(super) labels: Range<u64>,
     pub(super) needs_join: bool,

@@ -305,7 +305,7 @@ impl Turn<'_> {
         let page = Box::pin(self.run.saver.results_after(number))
             .await
             .map_err(|stop| self.run.stop(stop))?;
-        (self.log.children, self.log.first_failure) = (page.children, page.first_failure.clone());
+        self.log.children = page.children;
         Ok(page)
     }
 

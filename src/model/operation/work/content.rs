@@ -50,6 +50,8 @@ const TASK_STUB: usize = 0x21;
 
 /// The only header that a result can have.
 const SOURCE: &str = "queue";
+/// The header by which a parent asks for a child's result.
+pub(crate) const LABEL: &str = "ftqueue-child";
 
 const _: () = assert!(MAX_HEADERS < STUB && MAX_CONTENT <= Stub::LONGEST as usize);
 
@@ -76,7 +78,17 @@ impl Content {
         Self::new(0, vec![(SOURCE, queue)], self.body())
     }
 
-    /// That queue. None if it has a stub, or needs no permission besides that on its parent's queue.
+    /// What a skipped child of this queue leaves among its parent's results: its key, and its label as the body. None unless
+    /// its parent has asked for a result.
+    pub(crate) fn stand_in(&self, queue: &str) -> Option<Self> {
+        let (_, label) = self.headers().into_iter().find(|(name, _)| *name == LABEL)?;
+        let ItemOptions { key, key_scope, .. } = self.options();
+        let options = ItemOptions { key, key_scope, ..ItemOptions::default() };
+        let label = label.parse::<u64>().ok()?.to_string();
+        Some(Self::with_options(0, &options, vec![(SOURCE, queue)], label.as_bytes()))
+    }
+
+    /// The queue of a result or a stand-in. None if it has a stub, or needs no permission besides that on its parent's queue.
     pub(crate) fn source(&self) -> Option<&str> {
         self.headers().into_iter().find(|(key, _)| *key == SOURCE).map(|(_, queue)| queue)
     }

@@ -467,6 +467,12 @@ fn write_by(by: &By, writer: &mut Writer<'_>) {
             writer.u8(2);
             [key, scope].into_iter().for_each(|it| text(it, writer));
         }
+        By::Heard { key, scope, topics } => {
+            writer.u8(3);
+            [key, scope].into_iter().for_each(|it| text(it, writer));
+            writer.count(topics.len());
+            topics.iter().for_each(|it| it.encode(writer));
+        }
     }
 }
 
@@ -475,6 +481,12 @@ fn by(reader: &mut Reader<'_>) -> Result<By, Malformed> {
         0 => reader.varint().map(By::Id),
         1 => name(reader).map(By::Key),
         2 => Ok(By::ScopedKey { key: name(reader)?, scope: name(reader)? }),
+        3 => {
+            let (key, scope) = (name(reader)?, name(reader)?);
+            let count = reader.count(super::limits::MAX_TASKS)?;
+            let topics = (0..count).map(|_| TopicPattern::decode(reader));
+            Ok(By::Heard { key, scope, topics: topics.collect::<Result<_, _>>()? })
+        }
         _ => Err(Malformed("a way to find an item is unknown")),
     }
 }

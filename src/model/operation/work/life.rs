@@ -22,7 +22,7 @@ pub struct Life {
     pub ends_children: bool,
     /// Whether its parent's end has cancelled it.
     pub ended_with_parent: bool,
-    /// Whether a schedule has sent it with a key.
+    /// Whether a schedule has sent it with a key or a group.
     pub is_firing: bool,
     /// Whether a later version was sent while it was at work.
     pub is_replaced: bool,
@@ -32,6 +32,8 @@ pub struct Life {
     pub has_just_spawned: bool,
     /// How far its failure handler is.
     pub handler: Handled,
+    /// Its task's `undoes` when that handler was stored. A later deploy can have another handler.
+    pub undoes: Option<bool>,
     /// Why it is removed once it is settled.
     pub leaves: Option<Leaving>,
     /// How far its retry is.
@@ -106,6 +108,7 @@ const LEAVING: [Option<Leaving>; 5] = {
     use Leaving::{Aged, KeptLongEnough, Purged, Replaced};
     [None, Some(Purged), Some(KeptLongEnough), Some(Aged), Some(Replaced)]
 };
+const UNDOES: [Option<bool>; 3] = [None, Some(false), Some(true)];
 const RETRIES: [Option<Retry>; 7] = [
     None,
     Some(Retry::Asked(Way::ByTask)),
@@ -133,6 +136,7 @@ impl Life {
         is_flawed: false,
         has_just_spawned: false,
         handler: Handled::Unknown,
+        undoes: None,
         leaves: None,
         retry: None,
         flaws: 0,
@@ -159,7 +163,8 @@ impl Life {
         write_flags([self.is_flawed, self.has_just_spawned, a, b, c, d], writer);
         let (handler, leaves) =
             (number_in(&HANDLED, &self.handler), number_in(&LEAVING, &self.leaves));
-        writer.count(handler | leaves << 3 | number_in(&RETRIES, &self.retry) << 6);
+        let (retry, undoes) = (number_in(&RETRIES, &self.retry), number_in(&UNDOES, &self.undoes));
+        writer.count(handler | leaves << 3 | retry << 6 | undoes << 9);
         numbers.into_iter().flatten().for_each(|number| writer.varint(number));
     }
 
@@ -184,7 +189,8 @@ impl Life {
             has_just_spawned,
             handler: *HANDLED.get(kinds & 7).ok_or(WRONG)?,
             leaves: *LEAVING.get(kinds >> 3 & 7).ok_or(WRONG)?,
-            retry: *RETRIES.get(kinds >> 6).ok_or(WRONG)?,
+            retry: *RETRIES.get(kinds >> 6 & 7).ok_or(WRONG)?,
+            undoes: *UNDOES.get(kinds >> 9).ok_or(WRONG)?,
             flaws: number(has_flaws)?.unwrap_or(0),
             first_id: number(has_first_id)?.unwrap_or(0),
             ages_from: number(has_age)?,

@@ -26,7 +26,7 @@ use std::sync::Arc;
 
 pub use self::answers::{Item, JobReply, KeyStatus, NewIds, QueueSummary};
 pub use self::content::Content;
-pub(crate) use self::content::MAX_CONTENT;
+pub(crate) use self::content::{LABEL, MAX_CONTENT};
 pub(super) use self::encoding::{is_work, list_of_numbers, number_list};
 pub use self::failure::Failure;
 pub use self::filter::Cause;
@@ -379,15 +379,34 @@ pub enum By {
         /// The scope.
         scope: Box<str>,
     },
+    /// As [`Self::ScopedKey`], and also among the events of some topics. Each of those has its topic as its scope.
+    Heard {
+        /// The key.
+        key: Box<str>,
+        /// The scope.
+        scope: Box<str>,
+        /// Up to [`limits::MAX_TASKS`] patterns.
+        topics: Vec<TopicPattern>,
+    },
 }
 
 impl By {
+    /// Whether an item with its key and these options is meant. An index can tell that, unless there are topics.
+    pub(crate) fn hears(&self, options: impl FnOnce() -> ItemOptions) -> bool {
+        let Self::Heard { scope, topics, .. } = self else { return true };
+        let ItemOptions { key_scope, topic, .. } = options();
+        key_scope.is_none_or(|its| *its == **scope)
+            || topic.is_some_and(|topic| topics.iter().any(|it| it.matches(&topic)))
+    }
+
     /// Its key and its scope, if it has them.
     pub fn key(&self) -> Option<(&str, Option<&str>)> {
         match self {
             Self::Id(_) => None,
             Self::Key(key) => Some((key, None)),
-            Self::ScopedKey { key, scope } => Some((key, Some(scope))),
+            Self::ScopedKey { key, scope } | Self::Heard { key, scope, .. } => {
+                Some((key, Some(scope)))
+            }
         }
     }
 }
@@ -398,6 +417,8 @@ impl JobOp {
         let of_items = self.items().map(Content::level);
         match self {
             Self::Move { way: Way::Resume | Way::Restart, .. }
+            | Self::Signal { by: By::Heard { .. }, .. }
+            | Self::GetItem { by: By::Heard { .. }, .. }
             | Self::Change { action: ItemAction::Resume, .. } => Level::V0_7,
             Self::Set { texts, .. } if !texts.undoes.is_empty() => Level::V0_7,
             Self::Push { .. } => of_items.fold(Level::V0_2, Level::max),

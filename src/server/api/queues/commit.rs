@@ -6,6 +6,7 @@ use std::time::Instant;
 use serde::de::IgnoredAny;
 use serde_json::json;
 use tonic::{Request, Status};
+use tonic_types::StatusExt;
 
 use super::answered::Answered;
 use super::request::seconds;
@@ -14,15 +15,12 @@ use crate::core::jobs::queue::{Lookup, Queues};
 use crate::model::operation::work::limits::{
     MAX_BODY, MAX_IDS, MAX_ITEMS, MAX_KEEP, MAX_NAMES, MAX_SAVED,
 };
-use crate::model::operation::work::{Copies, Item, JobOp, SettingChanges, TextChanges};
+use crate::model::operation::work::{Copies, Item, JobOp, LABEL, SettingChanges, TextChanges};
 use crate::model::operation::{Name, Rejection};
 use crate::net::proto::{Batch, CommitRequest, CommitResponse, NewResult};
 use crate::server::api::errors::{Failure, LONG_BODY};
 use crate::server::api::executor::Call;
 use crate::server::callers::Right;
-
-/// The header by which a parent asks for a child's result.
-const LABEL: &str = "ftqueue-child";
 
 /// The items that keep results, by their queue, and the longest time among them in seconds.
 type Kept = BTreeMap<String, (Batch, u32)>;
@@ -33,6 +31,7 @@ impl QueuesService {
         request: Request<CommitRequest>,
     ) -> Result<CommitResponse, Status> {
         let (mut call, mut check) = (Call::of(&request), self.check_of_jobs(&request));
+        let unnamed = call.clone();
         let CommitRequest { acks, mut pushes, request, must_exist, mut results, exceed_limits } =
             request.into_inner();
         call.request = check.request(request);
@@ -53,6 +52,7 @@ impl QueuesService {
         }
         let times = Vec::from_iter(kept.iter().map(|(queue, (_, keep))| (queue.clone(), *keep)));
         pushes.extend(kept.into_values().map(|(batch, _)| batch));
+        let leases = acks.clone();
         let work = check.commit(acks, pushes, results);
         if !times.is_empty() {
             check.so_far()?;
@@ -70,12 +70,35 @@ impl QueuesService {
                 }
                 _ => rejection,
             })
-            .await?;
+            .await;
+        let answered = self.confirm_stops(answered, unnamed, leases).await?;
         let Copies { stored, dropped } = answered.copies();
         let (mut ids, Answered { sequence, duplicate, .. }) = (answered.ids(), answered);
         ids.truncate(items);
         let skipped = ids.iter().map(|id| u32::from(*id == 0)).sum();
         Ok(CommitResponse { skipped, duplicate, sequence, ids, stored, dropped })
+    }
+
+    /// A call that ends its attempts was answered. If it was too late for a cancelled job, it still shows that this has
+    /// stopped. Otherwise that job's handler and parent would wait for 10 s.
+    pub(super) async fn confirm_stops<T>(
+        &self,
+        answer: Result<T, Status>,
+        call: Call,
+        mut leases: Vec<u64>,
+    ) -> Result<T, Status> {
+        let reason = answer.as_ref().err().and_then(StatusExt::get_details_error_info);
+        if reason.is_some_and(|it| it.reason == "LEASE_LOST") {
+            let stopping = self.executor.replica().read(move |queues: &Queues| {
+                leases.retain(|it| queues.is_stopping(*it));
+                leases
+            });
+            if let Some(leases) = stopping.await.ok().filter(|it| !it.is_empty()) {
+                // Boxed, so that the future of every other commit stays small.
+                drop(Box::pin(self.execute(call, Check::default(), JobOp::Ack { leases })).await);
+            }
+        }
+        answer
     }
 
     /// The jobs of the results that have JSON, by lease. None for a lease that the commit will refuse.
@@ -243,7 +266,7 @@ fn kept_for(keep: prost_types::Duration) -> Option<u32> {
 }
 
 /// It builds no values, so a long text takes no memory.
-fn is_value(json: &str) -> bool {
+pub(super) fn is_value(json: &str) -> bool {
     #[derive(serde::Deserialize)]
     struct Object {
         #[serde(rename = "value")]
@@ -253,7 +276,7 @@ fn is_value(json: &str) -> bool {
 }
 
 /// The value stays as it was written: another notation of a number can be another type.
-fn labelled(result: &NewResult, label: &str, siblings: usize, task: &str) -> String {
+pub(super) fn labelled(result: &NewResult, label: &str, siblings: usize, task: &str) -> String {
     let mut head = json!({ "child": label });
     if siblings > 0 {
         head["siblings"] = siblings.into();

@@ -96,7 +96,7 @@ impl Check {
     }
 
     pub(super) fn list_results(&mut self, request: proto::ListResultsRequest) -> JobOp {
-        let proto::ListResultsRequest { by, after, page_size } = request;
+        let proto::ListResultsRequest { by, after, page_size, join: _ } = request;
         let whose = match by {
             Some(By::Lease(lease)) => Whose::Lease(lease),
             Some(By::Job(job)) => Whose::Job(self.name("job.queue", job.queue), job.id),
@@ -177,6 +177,7 @@ pub(super) fn page(page: ResultPage, sequence: u64) -> proto::ListResultsRespons
         children: Some(children(page.children)),
         sequence,
         first_failure: None,
+        verdict: None,
     }
 }
 

@@ -61,14 +61,14 @@ fn explained(
         Obstacle::KeyUsed => (
             Reason::KeyUsed,
             format!(
-                "the key of {job} was used since: let the other job with it end, or free the key if it is kept"
+                "the key of {job} was used since: let the other job with it end, or free the key if it is kept and you want that work done twice"
             ),
         ),
         Obstacle::UndoesNotSet => (
             Reason::UndoesNotSet,
             format!(
                 "the failure handler of {job} has begun, and may have undone its saved steps: say if it does, by the task's option `undoes` \
-                 or by `ftqueue set {name} --undoes {task}=true` (or false); or {choose}"
+                 or by `ftqueue set {name} --undoes {task}=true` (or false), as it was when the handler ran; or {choose}"
             ),
         ),
         Obstacle::NotUndone => (

@@ -8,6 +8,7 @@ mod filter;
 mod find;
 mod flows;
 mod job;
+mod joins;
 mod kept;
 mod left_dead;
 mod memory;
@@ -443,8 +444,11 @@ impl Queues for QueuesService {
     async fn save(&self, request: Request<SaveRequest>) -> Result<Response<SaveResponse>, Status> {
         let (call, mut check) = (Call::of(&request), self.check_of_jobs(&request));
         let waits = request.get_ref().wait_for.is_some();
+        let ended = (waits || request.get_ref().wait.is_some()).then_some(request.get_ref().lease);
         let work = check.save(request.into_inner());
-        let Answered { done, sequence, .. } = self.execute(call, check, work).await?;
+        let answered = self.execute(call.clone(), check, work).await;
+        let Answered { done, sequence, .. } =
+            self.confirm_stops(answered, call, Vec::from_iter(ended)).await?;
         let JobReply::Saved(children, duplicate) = done else { unanswerable(&done) };
         Ok(Response::new(SaveResponse {
             children: Some(flows::children(*children)),
@@ -472,26 +476,7 @@ impl Queues for QueuesService {
         &self,
         request: Request<ListResultsRequest>,
     ) -> Result<Response<ListResultsResponse>, Status> {
-        let (call, mut check) = (Call::of(&request), Check::default());
-        let mut reservation = Reservation::of(&request, call.timeout, &self.answers);
-        let work = check.list_results(request.into_inner());
-        let (viewer, asked) = (call.viewer(), call.clone());
-        let Answered { work, done, sequence, .. } = self.execute(call, check, work).await?;
-        let JobReply::Results(mut page) = done else { unanswerable(&done) };
-        let first_failure = match &*work {
-            JobOp::ListResults { whose, .. } if !page.more && page.children.dead > 0 => {
-                flows::first_failure(whose.clone(), self.executor.replica(), viewer).await?
-            }
-            _ => None,
-        };
-        reservation.for_results(&page.results).await?;
-        bodies::complete_results(self.executor.replica(), &mut page.results, reservation.left())
-            .await?;
-        if let Some(queue) = flows::hidden_source(&page, &asked.viewer()) {
-            return Err(self.executor.denial(&asked, "ListResults", queue, Right::Outcomes).into());
-        }
-        Ok(reservation
-            .respond(ListResultsResponse { first_failure, ..flows::page(*page, sequence) }))
+        self.results_of_children(request).await
     }
 
     async fn free_key(

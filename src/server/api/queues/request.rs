@@ -8,9 +8,12 @@ use tonic::Request;
 
 use crate::model::operation::options::Options;
 use crate::model::operation::work::limits::{
-    LEASE, MAX_ERROR, MAX_IDS, MAX_ITEMS, MAX_NAME, MAX_NAMES, MAX_RELEASE_DELAY, MAX_TOUCHED,
+    LEASE, MAX_ERROR, MAX_IDS, MAX_ITEMS, MAX_NAME, MAX_NAMES, MAX_RELEASE_DELAY, MAX_TASKS,
+    MAX_TOUCHED,
 };
-use crate::model::operation::work::{By, JobOp, ReceiveExtras, Released, Report, State, Which};
+use crate::model::operation::work::{
+    By, JobOp, ReceiveExtras, Released, Report, State, TopicPattern, Which,
+};
 use crate::model::operation::{RequestName, Timing};
 use crate::net::proto;
 use crate::server::api::deadline::{self, Arrived};
@@ -239,6 +242,25 @@ impl Check {
                 By::Id(0)
             }
         }
+    }
+
+    /// Widens a scoped key to the events of these topics.
+    pub(super) fn heard(&mut self, by: By, topics: Vec<String>) -> By {
+        match (by, self.patterns(topics)) {
+            (By::ScopedKey { key, scope }, topics) if !topics.is_empty() => {
+                By::Heard { key, scope, topics }
+            }
+            (by, _) => by,
+        }
+    }
+
+    pub(super) fn patterns(&mut self, topics: Vec<String>) -> Vec<TopicPattern> {
+        if topics.len() > MAX_TASKS {
+            let allowed = format!("has {} patterns, but may have up to {MAX_TASKS}", topics.len());
+            self.wrong("topics", allowed);
+        }
+        let topics = topics.into_iter().enumerate().take(MAX_TASKS);
+        topics.map(|(at, it)| self.pattern(&format!("topics[{at}]"), it)).collect()
     }
 
     /// The one-time name of a push, if it has one. `is_named`: whether the push has a request name.

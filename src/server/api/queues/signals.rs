@@ -24,8 +24,17 @@ impl QueuesService {
         mut call: Call,
         request: SendSignalRequest,
     ) -> Result<SendSignalResponse, Status> {
-        let SendSignalRequest { queue, by, name, body, text, one_time_name, key_scope, task } =
-            request;
+        let SendSignalRequest {
+            queue,
+            by,
+            name,
+            body,
+            text,
+            one_time_name,
+            key_scope,
+            task,
+            topics,
+        } = request;
         let (mut check, unnamed) = (Check::default(), call.clone());
         if let Some(name) = check.one_time_name(one_time_name, false) {
             call.name_once(&name);
@@ -49,7 +58,7 @@ impl QueuesService {
         let sender = call.viewer().0.map(|caller| caller.name().into()).unwrap_or_default();
         let signal = Signal { number: 0, name, value: value.into(), sender, time: now() };
         let to = |by| JobOp::Signal { queue: queue.clone(), by, signal: signal.clone() };
-        let mut by = by;
+        let mut by = check.heard(by, topics);
         if matches!(by, By::Id(_)) && !task.is_empty() {
             check.so_far()?;
             let mut is_its = self.has_task(&queue, &by, &task).await?;

@@ -37,7 +37,7 @@ impl Sum for Load {
 }
 
 /// How a call changes saved state and results, beside its items. Only the memory bounds those, not a queue's limits.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(in crate::core::jobs::queue) struct Beside {
     pub(in crate::core::jobs::queue) more: Size,
     /// The queues of the parents that start children or get results.

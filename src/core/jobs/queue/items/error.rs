@@ -32,6 +32,8 @@ pub(in crate::core::jobs::queue) enum Error {
     BehindStop,
     /// A dead failure handler whose job runs again. It has what was told of its last attempt, which can be nothing.
     Outdated(Arc<str>),
+    /// A child has failed without an attempt, because the job with this id has its key.
+    KeyHeld(u64),
 }
 
 /// How many attempts in a row have ended with their leases. Below [`Level::V0_5`] it is always one.
@@ -129,6 +131,9 @@ impl Error {
             Self::BehindStop => "waits for its cancelled attempt to stop".into(),
             Self::Outdated(error) if error.is_empty() => OUTDATED.into(),
             Self::Outdated(error) => format!("{OUTDATED}; last error: {error}").into(),
+            Self::KeyHeld(id) => {
+                format!("job {id} has its key, and has not finished: retry once it has").into()
+            }
             Self::ExpiredAfterLease => expired_after(LEASE_ENDED),
             Self::ExpiredAfter(error) => expired_after(error),
         })
@@ -175,8 +180,9 @@ impl Error {
             Self::BehindStop => 15,
             Self::CancelledAfter(error) if error.is_empty() => 17,
             Self::CancelledAfter(_) => CANCELLED_AFTER,
+            Self::KeyHeld(_) => KEY_HELD,
         });
-        if let Self::BehindHandler(id) = self {
+        if let Self::BehindHandler(id) | Self::KeyHeld(id) = self {
             writer.u64(*id);
         }
         if let Some(text) = self.told_text() {
@@ -210,6 +216,7 @@ impl Error {
             15 => Self::BehindStop,
             CANCELLED_AFTER if !rest.is_empty() => Self::CancelledAfter(text()?),
             17 => Self::CancelledAfter("".into()),
+            KEY_HELD => Self::KeyHeld(Reader::new(rest).u64()?),
             _ => return Err(Malformed("an item's error is unknown")),
         })
     }
@@ -228,15 +235,16 @@ const TOLD: u8 = 2;
 const EXPIRED_AFTER: u8 = 6;
 const OUTDATED_AFTER: u8 = 13;
 const CANCELLED_AFTER: u8 = 16;
-/// The tag that an id follows.
+/// The tags that an id follows.
 const BEHIND_HANDLER: u8 = 11;
+const KEY_HELD: u8 = 18;
 
 /// The tag of an encoded error, and its text or id.
 fn split<'a>(reader: &mut Reader<'a>) -> Result<(u8, &'a [u8]), Malformed> {
     let tag = reader.u8()?;
     let length = match tag {
         TOLD | EXPIRED_AFTER | OUTDATED_AFTER | CANCELLED_AFTER => reader.count(MAX_ERROR)?,
-        BEHIND_HANDLER => size_of::<u64>(),
+        BEHIND_HANDLER | KEY_HELD => size_of::<u64>(),
         _ => 0,
     };
     Ok((tag, reader.take(length)?))

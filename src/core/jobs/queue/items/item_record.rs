@@ -405,6 +405,7 @@ impl ItemRecord {
             Error::BehindFlow => digest.add(9),
             Error::BehindKey => digest.add(12),
             Error::BehindStop => digest.add(13),
+            Error::KeyHeld(id) => [18, *id].into_iter().for_each(|word| digest.add(word)),
             Error::BehindHandler(id) => [10, *id].into_iter().for_each(|word| digest.add(word)),
             Error::Outdated(error) => {
                 digest.add(11);

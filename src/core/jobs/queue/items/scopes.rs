@@ -73,9 +73,10 @@ impl Key {
         Size::of_kept_key(&self.name, self.scope != Scope::NONE, has_id)
     }
 
-    /// None for an id.
+    /// None for an id. With topics, it meets all scopes.
     pub(in crate::core::jobs::queue) fn of(by: &By) -> Option<Self> {
-        by.key().map(|(name, scope)| Self::new(name, scope))
+        let has_topics = matches!(by, By::Heard { .. });
+        by.key().map(|(name, scope)| Self::new(name, scope.filter(|_| !has_topics)))
     }
 }
 

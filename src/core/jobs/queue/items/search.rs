@@ -71,12 +71,23 @@ impl StoredQueue {
             .unwrap_or_default()
     }
 
+    /// Whether a caller means this job, which has the key.
+    pub(in crate::core::jobs::queue) fn is_heard(&self, id: u64, by: &By) -> bool {
+        by.hears(|| self.record(id).map(|it| it.value.content().options()).unwrap_or_default())
+    }
+
+    /// The live jobs that a key means, as many as one operation touches.
+    pub(in crate::core::jobs::queue) fn live_by(&self, by: &By) -> Vec<u64> {
+        let Some(key) = Key::of(by) else { return Vec::new() };
+        self.live_with(&key).take(MAX_TOUCHED).filter(|id| self.is_heard(*id, by)).collect()
+    }
+
     /// One item as callers see it.
     pub(in crate::core::jobs::queue) fn find(&self, by: &By, clock: u64) -> Option<Item> {
         let id = match by {
             By::Id(id) => *id,
             By::Key(_) => self.keys()?.newest(&Key::of(by)?).max()?,
-            By::ScopedKey { .. } => {
+            By::ScopedKey { .. } | By::Heard { .. } => {
                 let counts = |id: &u64| self.record(*id).is_some_and(|it| !it.is_superseded());
                 self.keys()?.newest(&Key::of(by)?).filter(counts).max()?
             }

@@ -21,10 +21,7 @@ impl Queues {
     /// a plain retry would take.
     pub(crate) fn named_jobs(&self, name: &Name, by: &By, to_cancel: bool) -> Vec<Named> {
         let Some((id, queue)) = self.id_of(name).zip(self.named(name)) else { return Vec::new() };
-        let live = match (by, Key::of(by)) {
-            (By::Id(job), _) => vec![*job],
-            (_, key) => key.iter().flat_map(|it| queue.live_with(it)).take(MAX_TOUCHED).collect(),
-        };
+        let live = if let By::Id(job) = by { vec![*job] } else { queue.live_by(by) };
         let lives = |job: &u64| queue.state_of(*job).is_some_and(|(state, _)| state != State::Dead);
         let live = live.into_iter().filter(lives).map(|job| Link { queue: id, id: job });
         let mut dead = self.dead_jobs(id, by);
@@ -79,6 +76,12 @@ impl Queues {
     pub(crate) fn job_of_lease(&self, lease: u64) -> Option<Item> {
         let (queue, id) = self.leases.get(lease)?;
         self.queues.get(&queue)?.item(id, self.clock)
+    }
+
+    /// Whether the job with this lease was cancelled, and its worker has not said that it has stopped.
+    pub(crate) fn is_stopping(&self, lease: u64) -> bool {
+        let job = self.leases.get(lease);
+        job.and_then(|(queue, id)| self.queues.get(&queue)?.stop_of(id)).is_some()
     }
 
     /// Where a queue's dead jobs go.

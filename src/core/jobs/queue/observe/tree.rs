@@ -181,12 +181,22 @@ impl Queues {
 
     /// The first dead one among a job's first 1,000 children that are not done.
     pub(crate) fn first_failure(&self, whose: &Whose) -> Option<Failure> {
+        let mut children = self.children_after(self.link_of(whose)?, Link::FIRST).take(MAX_TOUCHED);
+        children.find_map(|child| self.queues.get(&child.queue)?.failure_of(child.id, None))
+    }
+
+    /// How many results a job has got since it last started, including stand-ins and those that it has dropped.
+    pub(crate) fn count_of_results(&self, whose: &Whose) -> Option<u64> {
+        let Link { queue, id } = self.link_of(whose)?;
+        self.queues.get(&queue)?.if_saved(id, |it| Some(it.saved()?.last_result))
+    }
+
+    fn link_of(&self, whose: &Whose) -> Option<Link> {
         let (queue, id) = match whose {
             Whose::Lease(lease) => self.leases.get(*lease)?,
             Whose::Job(name, id) => (self.find(name)?, *id),
         };
-        let mut children = self.children_after(Link { queue, id }, Link::FIRST).take(MAX_TOUCHED);
-        children.find_map(|child| self.queues.get(&child.queue)?.failure_of(child.id, None))
+        Some(Link { queue, id })
     }
 
     /// The queue and the children of the parent of the job with this lease.

@@ -77,7 +77,7 @@ impl StoredQueue {
     }
 
     /// Its groups, if each runs one item at a time, in order.
-    pub(super) fn ordered_groups(&self) -> Option<&Groups> {
+    pub(in crate::core::jobs::queue) fn ordered_groups(&self) -> Option<&Groups> {
         self.groups().filter(|_| self.settings().max_leased_per_group == 1)
     }
 

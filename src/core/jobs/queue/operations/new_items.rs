@@ -29,6 +29,8 @@ pub(super) struct Target<'a> {
     pub(super) leeway: Leeway,
     /// Whose children they become.
     pub(super) parent: Option<Link>,
+    /// Whether another child sends them, and not that parent.
+    pub(super) is_sibling: bool,
     /// Whether a schedule sends them.
     pub(super) is_firing: bool,
 }
@@ -45,8 +47,14 @@ impl<'a> Target<'a> {
             is_lossy: false,
             leeway,
             parent: None,
+            is_sibling: false,
             is_firing: false,
         }
+    }
+
+    /// The parent that has sent them itself. A sibling comes from a search such as a crawl, which expects repeats.
+    pub(super) fn spawner(&self) -> Option<Link> {
+        self.parent.filter(|_| !self.is_sibling)
     }
 }
 
@@ -85,6 +93,8 @@ pub(super) enum Verdict {
     Skipped,
     /// It is stored, and the item with this id is removed.
     Replaces(u64),
+    /// It is a child that is stored dead, because the job with this id has its key and has not finished.
+    Fails(u64),
 }
 
 impl NewItem<'_> {
@@ -116,7 +126,7 @@ impl NewBatch<'_> {
     pub(super) fn replaced(&self) -> impl Iterator<Item = (QueueId, u64)> {
         self.items.iter().filter_map(|item| match item.verdict {
             Verdict::Replaces(id) => Some((self.queue?, id)),
-            Verdict::Stored | Verdict::Skipped => None,
+            Verdict::Stored | Verdict::Skipped | Verdict::Fails(_) => None,
         })
     }
 }
@@ -171,14 +181,19 @@ impl Queues {
             has_no_rivals: false,
             takes_over_key: false,
         };
+        // Only a key or a group can hold up a firing.
+        if let Some((details, _)) = &mut item.options
+            && target.is_firing
+            && (details.key.is_some() || details.group.is_some())
+            && !self.is_frozen()
+        {
+            let life = Life { is_firing: true, ..Life::NONE };
+            details.flow.get_or_insert_default().life = Some(Box::new(life));
+        }
         let Some((key, replaces)) = item.key() else { return item };
         if self.is_frozen() {
             self.judge_frozen(id, &mut item, acks);
             return item;
-        }
-        if let Some((details, _)) = item.options.as_mut().filter(|_| target.is_firing) {
-            let life = Life { is_firing: true, ..Life::NONE };
-            details.flow.get_or_insert_default().life = Some(Box::new(life));
         }
         if target.is_firing || is_child && keeping.is_none() {
             item.has_no_rivals = true;
@@ -220,6 +235,12 @@ impl Queues {
                 && queue.is_kept_for_versions(&key, keeping.is_some_and(|it| it.is_window)) =>
             {
                 Verdict::Stored
+            }
+            () if let Some((parent, keeping)) = target.spawner().zip(keeping)
+                && let Some(holder) = self.unfinished_holder(id, (&key, keeping), parent) =>
+            {
+                (item.keeping, item.has_no_rivals) = (None, true);
+                Verdict::Fails(holder)
             }
             () => Verdict::Skipped,
         };

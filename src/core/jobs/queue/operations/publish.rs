@@ -49,6 +49,7 @@ impl Queues {
         let (results, beside) = self.plan_results(acked, results, &mut last_body);
         let own = (0_u8..).zip(pushes).map(|(place, it)| Target {
             parent: parent.filter(|_| siblings >> place & 1 == 1),
+            is_sibling: true,
             ..Target::of(place, &it.queue, &it.items)
         });
         let all = own.chain(strict.iter().filter_map(target)).map(|it| Target { leeway, ..it });

@@ -66,6 +66,9 @@ impl Queues {
     /// The job that a signal is for: the oldest live one, or else the dead one that a plain retry would take.
     fn signalled(&self, id: QueueId, by: &By) -> Result<Link, Rejection> {
         let queue = self.queues.get(&id).ok_or(Rejection::NameNotFound)?;
+        // A version that is replaced would end as soon as it waits.
+        let order =
+            |job: &u64| queue.record(*job).map(|it| (it.life().is_replaced, it.first_id(*job)));
         let live = match by {
             By::Id(job) => {
                 let is_integer =
@@ -75,13 +78,8 @@ impl Queues {
                     .filter(|(state, _)| *state != State::Dead && !is_integer)
                     .map(|_| *job)
             }
-            // A version that is replaced would end as soon as it waits.
-            _ => Key::of(by).and_then(|key| {
-                let order = |job: &u64| {
-                    queue.record(*job).map(|it| (it.life().is_replaced, it.first_id(*job)))
-                };
-                queue.oldest_with(&key).min_by_key(order)
-            }),
+            By::Heard { .. } => queue.live_by(by).into_iter().min_by_key(order),
+            _ => Key::of(by).and_then(|key| queue.oldest_with(&key).min_by_key(order)),
         };
         if let Some(job) = live {
             return Ok(Link { queue: id, id: job });

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::acks::Acked;
-use super::new_items::{NewBatch, Target};
+use super::new_items::{NewBatch, Target, Verdict};
+use super::results::NewResults;
 use super::test_server::follow_test_clock;
 use crate::core::jobs::queue::admission::arrivals::{Beside, Commit, Leeway, Load};
 use crate::core::jobs::queue::admission::quotas::Arrival;
@@ -39,6 +40,8 @@ impl Planned<'_> {
 pub(super) struct Plan<'a> {
     batches: Vec<Planned<'a>>,
     replaced: Vec<(QueueId, u64)>,
+    /// What the skipped children leave to their parent.
+    stand_ins: NewResults,
     /// The bytes that the batches need.
     needed: u64,
 }
@@ -98,6 +101,14 @@ impl Queues {
             let queue = self.queues.get(id)?;
             Some((*id, Load { items: 1, size: queue.freed_by_removal(&*queue.record(*item)?) }))
         }));
+        let (stand_ins, more) = self.plan_stand_ins(&batches);
+        let with_stand_ins;
+        let beside = if stand_ins.is_empty() {
+            beside
+        } else {
+            with_stand_ins = Beside { more: beside.more + more, ..beside.clone() };
+            &with_stand_ins
+        };
         let plan = self.plan_batches(batches, !leaving.is_empty(), last_body);
         let arrivals =
             plan.iter().filter(|it| it.new.target.parent.is_none()).map(Planned::arrival);
@@ -120,12 +131,13 @@ impl Queues {
             beside,
             finishes: !acks.is_empty(),
         })?;
-        Ok(Plan { batches: plan, replaced, needed })
+        Ok(Plan { batches: plan, replaced, stand_ins, needed })
     }
 
     pub(super) fn carry_out(&mut self, acks: &[u64], plan: Plan<'_>) -> Outcome {
-        let Plan { batches: plan, replaced, needed } = plan;
+        let Plan { batches: plan, replaced, stand_ins, needed } = plan;
         self.ack(acks);
+        self.store_results(stand_ins);
         for (id, key) in plan.iter().flat_map(|batch| batch.new.keys_taken_over()) {
             self.change(id, |queue, _| queue.with_work(|work, _| work.indexes.free_key(&key)));
         }
@@ -329,6 +341,9 @@ impl Queues {
                 let id = queue.push_content(kept, item.options, how);
                 if can_follow && now.is_frozen() {
                     queue.with_work(|work, ready| work.hold_behind_flow(ready, id, now));
+                }
+                if let Verdict::Fails(holder) = item.verdict {
+                    queue.fail_for_key(id, holder, now.clock, shared);
                 }
                 id
             });

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use tonic::{Request, Response, Status};
 
+pub(super) use self::wanted::result_of_key;
 use self::wanted::{Trace, Wanted};
 use super::flows::Parents;
 use super::memory::Reservation;

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use crate::core::jobs::queue::Queues;
 use crate::model::operation::Name;
-use crate::model::operation::work::limits::MAX_TASKS;
 use crate::model::operation::work::{Item, State, TopicPattern};
 use crate::net::proto::GetJobRequest;
 use crate::server::api::errors::Failure;
@@ -61,14 +60,7 @@ impl Check {
         if id == 0 && key.is_empty() {
             self.wrong("id", "is not set, and neither is key: give one of them");
         }
-        if topics.len() > MAX_TASKS {
-            self.wrong(
-                "topics",
-                format!("has {} patterns, but may have up to {MAX_TASKS}", topics.len()),
-            );
-        }
         let (queue, task) = (self.name("queue", queue), Some(task).filter(|it| !it.is_empty()));
-        let topics = topics.into_iter().enumerate().take(MAX_TASKS);
         Wanted {
             results: Name::from(&*kept::queue_of(&queue)),
             queue: Name::from(&*queue),
@@ -77,10 +69,30 @@ impl Check {
             key: (!key.is_empty()).then(|| self.name("key", key)),
             scope: self.scope(key_scope).map(Arc::from).or_else(|| task.as_deref().map(shortened)),
             task,
-            topics: topics.map(|(at, it)| self.pattern(&format!("topics[{at}]"), it)).collect(),
+            topics: self.patterns(topics),
             viewer,
         }
     }
+}
+
+/// The item that keeps the result of a key's newest job, if the viewer could get it by `GetJob`.
+pub(in crate::server::api::queues) fn result_of_key(
+    queues: &Queues,
+    (queue, key, scope): (&str, &str, Option<Arc<str>>),
+    viewer: &Viewer,
+) -> Option<Item> {
+    let wanted = Wanted {
+        queue: Some(Name::from(queue)).filter(|it| viewer.has(Right::Read, it))?,
+        results: Name::from(&*kept::queue_of(queue)),
+        id: 0,
+        is_seen: false,
+        key: Some(key.into()),
+        scope,
+        task: None,
+        topics: Vec::new(),
+        viewer: viewer.clone(),
+    };
+    if let Trace::Result(_, item) = wanted.by_key(queues)? { Some(item) } else { None }
 }
 
 impl Wanted {
@@ -138,12 +150,13 @@ impl Wanted {
             self.as_it_died(queues.newest_with_key(&place, (key, scope), is_own_letter)?)
         });
         let dead = letters.chain(job).filter(|it| it.id >= self.id).max_by_key(|it| it.id);
+        let dead = dead.filter(|it| !self.is_outdated(queues, it, key));
         let link = (&*kept::key_of_link(key), scope);
         let link = queues.newest_with_key(&self.results, link, |it| self.owns_link(queues, it));
         let least = dead.as_ref().map_or(self.id, |it| it.id + 1);
         match link.as_ref().and_then(kept::linked_id).filter(|id| *id >= least) {
             Some(id) => self.result(queues, id).map(|it| Trace::Result(id, it)),
-            None => dead.filter(|it| !self.is_outdated(queues, it, key)).map(Trace::Job),
+            None => dead.map(Trace::Job),
         }
     }
 

@@ -41,7 +41,8 @@ impl QueuesService {
         request: ChangeFlowRequest,
     ) -> Result<ChangeFlowResponse, Status> {
         let (action, mut check) = (request.action(), Check::default());
-        let ChangeFlowRequest { queue, by, action: _, page_token, key_scope, task } = request;
+        let ChangeFlowRequest { queue, by, action: _, page_token, key_scope, task, topics } =
+            request;
         let by = by.map(|by| match by {
             change_flow_request::By::Id(id) => get_item_request::By::Id(id),
             change_flow_request::By::Key(key) => get_item_request::By::Key(key),
@@ -54,6 +55,7 @@ impl QueuesService {
         if cursor.is_none() && !page_token.is_empty() {
             check.wrong("page_token", "is not the next_page_token of a call before");
         }
+        let heard = check.heard(by.clone(), topics);
         check.finish().map_err(Failure::Invalid)?;
         call.method = Some("ChangeFlow");
         let mut changes = Changes::new(self, call);
@@ -69,7 +71,7 @@ impl QueuesService {
         let (name, viewer, is_cancel) =
             (queue.clone(), changes.call.viewer(), action == Action::Cancel);
         let find = move |it: &Queues| {
-            let mut jobs = it.named_jobs(&name, &by, is_cancel);
+            let mut jobs = it.named_jobs(&name, &heard, is_cancel);
             let is_meant =
                 |it: &Named| task.is_empty() || by.key().is_some() || is_of_task(&it.item, &task);
             jobs.retain(|it| is_meant(it) && viewer.has(Right::Manage, &it.item.queue));

@@ -56,7 +56,7 @@ impl ItemRecord {
             && self.children().is_none_or(|it| it.removed == 0)
     }
 
-    /// It has failed, and now counts as cancelled. After a retry, a flow reads in the text what it has died of.
+    /// It has failed or expired, and now counts as cancelled. After a retry, a flow reads in the text what it has died of.
     pub(in crate::core::jobs::queue) fn cancel_failure(&mut self) {
         self.error = Error::CancelledAfter(self.error.told_text().unwrap_or_default().into());
     }
@@ -157,10 +157,10 @@ impl WorkState {
             let is_letter = record.source().is_some();
             record.change_life(|life| {
                 let Life { has_turn, is_firing, first_id, ages_from, .. } = *life;
-                let handler = if is_letter && !restarts { life.handler } else { Handled::Unknown };
+                let told = if is_letter && !restarts { *life } else { Life::NONE };
                 let flaws = if restarts { 0 } else { life.flaws };
-                *life =
-                    Life { has_turn, is_firing, first_id, ages_from, handler, flaws, ..Life::NONE };
+                *life = Life { has_turn, is_firing, first_id, ages_from, flaws, ..Life::NONE };
+                (life.handler, life.undoes) = (told.handler, told.undoes);
             });
         });
     }
@@ -173,7 +173,7 @@ impl ItemRecord {
             return;
         }
         let saved = self.flow_mut().saved.get_or_insert_default();
-        (saved.checkpoint, saved.progress, saved.wait) = (None, None, None);
+        (saved.checkpoint, saved.progress, saved.wait, saved.last_result) = (None, None, None, 0);
         (saved.children, saved.allows_siblings, saved.has_waited) = (None, false, false);
         saved.mailbox.iter_mut().for_each(|it| (it.wait, it.signals) = (None, Vec::new()));
     }

@@ -13,7 +13,13 @@ impl Queues {
         let unfinished = self.queues.iter().map(|(id, queue)| (*id, queue.unfinished()));
         for (queue, jobs) in Vec::from_iter(unfinished.filter(|(_, jobs)| !jobs.is_empty())) {
             self.change(queue, |queue, _| {
-                jobs.iter().for_each(|id| queue.change_record(*id, take_over))
+                for id in &jobs {
+                    queue.change_record(*id, take_over);
+                    // Today a handler pays ahead, so that it can save its steps in a full memory.
+                    if let Some(handler) = queue.live_handler(*id) {
+                        queue.change_record(handler, |it| it.flow_mut().is_prepaid = true);
+                    }
+                }
             });
             jobs.into_iter().for_each(|id| self.agenda.look_at(Link { queue, id }));
         }

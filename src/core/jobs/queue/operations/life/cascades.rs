@@ -97,6 +97,10 @@ impl Queues {
             Lead::Leave(why) => {
                 self.cancel_live(child, Canceller::Parent);
                 self.remove_jobs(child.queue, &[child.id], why);
+                // One that was leaving already can be waiting for its failed handler, which a new start drops.
+                if record.life().leaves.is_some() {
+                    self.agenda.begin_walk(child);
+                }
             }
             Lead::Stay { cancels: true, .. } if !record.is_dead() => {
                 self.cancel_live(child, Canceller::Parent);

@@ -8,7 +8,7 @@ use crate::core::jobs::queue::state::Queues;
 use crate::core::planted::planted;
 use crate::model::operation::QueueId;
 use crate::model::operation::work::job_event::{EventKind, KEEP_DEAD};
-use crate::model::operation::work::{Cause, Leaving, Link};
+use crate::model::operation::work::{Cause, Leaving, Link, Retry};
 
 impl StoredQueue {
     /// One that has failed then counts as cancelled, so that no plain retry takes it. False for an integer in a run.
@@ -26,7 +26,7 @@ impl StoredQueue {
             return false;
         }
         self.change_record(id, |record| {
-            if has_failed {
+            if record.death() != Some(Cause::Cancelled) {
                 record.cancel_failure();
             }
             record.change_life(|life| life.ended_with_parent = false);
@@ -48,6 +48,12 @@ impl StoredQueue {
         }
     }
 
+    /// Whether a dead job has saved steps that a retry of its failed handler would read.
+    fn keeps_steps(&self, id: u64, record: &ItemRecord) -> bool {
+        record.saved().is_some_and(|it| it.checkpoint.is_some())
+            && self.handlers_of(&self.name, id).next().is_some()
+    }
+
     /// Whether anything of a job would outlast its removal, or can be waiting for it.
     fn must_settle(&self, id: u64, record: &ItemRecord, why: Leaving) -> bool {
         let is_running = matches!(record.state, ItemState::Leased { .. });
@@ -55,7 +61,11 @@ impl StoredQueue {
             || self.work().is_some_and(|it| it.handled_task(self.ready(), id).is_some());
         record.has_children()
             || match record.is_dead() {
-                true => !record.is_settled() || self.live_handler(id).is_some(),
+                true => {
+                    !record.is_settled()
+                        || self.live_handler(id).is_some()
+                        || self.keeps_steps(id, record)
+                }
                 false if is_running && (record.key().is_some() || record.flow().is_some()) => true,
                 false => record.is_handled_after(Canceller::Removal(why)) && has_handler(),
             }
@@ -123,8 +133,14 @@ impl Queues {
 
     /// A job that leaves is settled. Its children go first, because only it can find them.
     pub(super) fn finish_removal(&mut self, job: Link, record: &ItemRecord, why: Leaving) {
-        if !record.has_children() {
+        if record.has_children() {
+            return;
+        }
+        if !self.queues.get(&job.queue).is_some_and(|it| it.keeps_steps(job.id, record)) {
             self.remove_now(job.queue, &[job.id], why);
+        } else if self.lineage(job).any(|(_, it)| it.life().retry == Some(Retry::Restarting)) {
+            // That brings this job back here.
+            self.drop_handlers(job);
         }
     }
 

@@ -19,14 +19,26 @@ impl Queues {
             if !is_alone && self.admit_handler(job.queue, &handler).is_err() {
                 return self.set_waiting(job.queue, job.id, true);
             }
+            let resumed = queue.record(job.id).filter(|it| it.resumes() && it.source().is_none());
+            if let Some(undoes) =
+                resumed.map(|it| queue.undoing(job.id, &it.value.content(), queue).1)
+            {
+                self.change_life(job, |life| life.undoes = undoes);
+            }
             self.push_handler(job.queue, &task, handler, |queue, _| queue.forget_handler(job.id));
             return;
         }
         // It was turned off meanwhile.
         self.change(job.queue, |queue, _| queue.forget_handler(job.id));
         self.change_life(job, |life| life.handler = Handled::Absent);
-        let next = self.queues.get(&job.queue).and_then(|it| it.work()?.indexes.dead.first_owing());
-        next.into_iter().chain([job.id]).for_each(|id| self.agenda.look_at(Link { id, ..job }));
+        self.agenda.look_at(job);
+        self.call_next_owing(job.queue);
+    }
+
+    /// The first job whose handler waits for room has left that line.
+    pub(super) fn call_next_owing(&mut self, queue: QueueId) {
+        let next = self.queues.get(&queue).and_then(|it| it.work()?.indexes.dead.first_owing());
+        next.into_iter().for_each(|id| self.agenda.look_at(Link { queue, id }));
     }
 
     pub(in crate::core::jobs::queue) fn admit_handler(

@@ -9,6 +9,7 @@
 //! cascades  children follow their parent
 //! handlers  a death gets its failure handler
 //! turns     keys: outdated jobs, versions, and jobs that hold up others
+//! stand_ins children whose keys are kept
 //! endings   cancels and removals
 //! verdicts  whether a dead job can return, and how
 //! retries   it returns
@@ -22,5 +23,6 @@ mod endings;
 mod handlers;
 mod retries;
 mod settling;
+mod stand_ins;
 mod turns;
 pub(in crate::core::jobs::queue) mod verdicts;

@@ -6,7 +6,7 @@
 use std::borrow::Cow;
 
 use crate::core::jobs::queue::items::StoredQueue;
-use crate::core::jobs::queue::items::item_record::ItemRecord;
+use crate::core::jobs::queue::items::item_record::{ItemRecord, ItemState};
 use crate::core::jobs::queue::items::life::news::News;
 use crate::core::jobs::queue::state::Queues;
 use crate::core::jobs::queue::state::totals::Shared;
@@ -64,10 +64,16 @@ impl Queues {
             self.note_flaw(record.parent(), [before.is_flawed, is_flawed]);
         }
         // A handler that is settled has ended.
-        if let Some(failure) = record.failure() {
-            self.agenda.look_at(Link { id: failure.id, ..job });
+        if let Some(its) = record.failure().and_then(|_| self.job_of_handler(job)) {
+            self.agenda.look_at(its);
         }
         if is_busy || is_blocked {
+            // It must not stand first in the line for room: the handlers of its own children can be behind it.
+            if record.owes_handler() && matches!(record.state, ItemState::Dead { waits: true, .. })
+            {
+                self.set_waiting(job.queue, job.id, false);
+                self.call_next_owing(job.queue);
+            }
             return;
         }
         if record.owes_handler() {

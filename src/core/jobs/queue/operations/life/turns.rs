@@ -14,9 +14,11 @@ use crate::model::operation::work::{By, Leaving, Link, Released, Retry};
 use crate::model::operation::{QueueId, Timing};
 
 /// For how long a job that holds up a firing or a retry waits for other code, in seconds.
-const PATIENCE: u32 = 30;
+const LONGEST_STALL: u32 = 30;
 /// At how many live jobs with its key a new version looks, for each way to hold it. Each version has ended the one before.
 const MOST_VERSIONS: usize = 16;
+/// How far a release looks into its group's line for a firing. One call releases up to 100 jobs.
+const MOST_IN_LINE: usize = 100;
 
 const NOT_OUTDATED: &[KeyRole] = &[KeyRole::Idle, KeyRole::Blocked, KeyRole::Turn];
 
@@ -32,6 +34,15 @@ impl StoredQueue {
     fn versions(&self, new: &Version, hold: Hold) -> impl Iterator<Item = u64> {
         let ids = self.with_roles(&new.key, hold, NOT_OUTDATED).take(MOST_VERSIONS);
         ids.filter(|id| self.record(*id).is_some_and(|it| new.ends(&it)))
+    }
+
+    /// Whether a firing waits behind this leased job in its ordered group.
+    fn has_firing_behind(&self, record: &ItemRecord) -> bool {
+        self.ordered_groups().zip(record.group()).is_some_and(|(groups, name)| {
+            let line = groups.line_of(name, record.rank()).take(MOST_IN_LINE);
+            let mut line = groups.first_id_of(name).into_iter().chain(line);
+            line.any(|id| self.record(id).is_some_and(|it| it.life().is_firing))
+        })
     }
 
     /// An earlier version that can be removed at once.
@@ -105,6 +116,7 @@ impl Queues {
             }
             (_, key) => key.map(|key| self.dead_with(id, &key, &ROLES)).unwrap_or_default(),
         };
+        jobs.retain(|job| self.queues.get(&job.queue).is_some_and(|it| it.is_heard(job.id, by)));
         jobs.sort_by_cached_key(|job| {
             std::cmp::Reverse(self.record_of(*job).map(|it| it.first_id(job.id)))
         });
@@ -137,7 +149,7 @@ impl Queues {
         }
     }
 
-    /// A worker gives a job back. If that waits for other code and holds up a firing or a retry, it fails after [`PATIENCE`].
+    /// A worker gives a job back. If that waits for other code and holds up a firing or a retry, it fails after [`LONGEST_STALL`].
     pub(in crate::core::jobs::queue) fn limit_stall(
         &mut self,
         job: Link,
@@ -156,13 +168,14 @@ impl Queues {
         };
         let end = match record.life().gives_up_at {
             _ if !self.holds_up_others(job) => 0,
-            0 => self.clock + u64::from(PATIENCE),
+            0 => self.clock + u64::from(LONGEST_STALL),
             end => end,
         };
         self.change_life(job, |life| life.gives_up_at = end);
         // A delay by ticks keeps the clock going.
-        let delay =
-            u32::try_from(end.saturating_sub(self.clock)).unwrap_or(PATIENCE).min(delay.max(1));
+        let delay = u32::try_from(end.saturating_sub(self.clock))
+            .unwrap_or(LONGEST_STALL)
+            .min(delay.max(1));
         match as_what {
             _ if end == 0 => asked,
             _ if end <= self.clock => (Released::Dead, None),
@@ -173,9 +186,11 @@ impl Queues {
 
     fn holds_up_others(&self, job: Link) -> bool {
         self.lineage(job).any(|(link, record)| {
+            let Some(queue) = self.queues.get(&link.queue) else { return false };
             let key = record.turn_key().filter(|_| KeyRole::of(&record) == KeyRole::Turn);
             record.life().retry.is_some()
-                || key.zip(self.queues.get(&link.queue)).is_some_and(|(key, it)| it.is_wanted(&key))
+                || key.is_some_and(|key| queue.is_wanted(&key))
+                || link == job && queue.has_firing_behind(&record)
         })
     }
 }

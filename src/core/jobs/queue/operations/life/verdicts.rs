@@ -25,7 +25,7 @@ pub enum Obstacle {
     Outdated,
     /// Its key is kept, or another job has it.
     KeyUsed,
-    /// Its handler has begun, and its task does not say what that undoes.
+    /// Its handler has begun, and its task does not say what that undoes, or has said both.
     UndoesNotSet,
     /// Its handler undoes its work, but some of that is left.
     NotUndone,
@@ -130,6 +130,9 @@ impl Queues {
         if record.life().is_firing {
             return Ok(());
         }
+        if let Some(unfinished) = self.holder_for(home, record) {
+            return unfinished.map_or(Ok(()), |_| Err(Obstacle::KeyUsed));
+        }
         let is_root = record.parent().is_none();
         if record.is_superseded()
             || is_root && self.is_overtaken(job, record.first_id(job.id), (home, &key))
@@ -174,7 +177,9 @@ impl Queues {
         let (queue, record) =
             self.queues.get(&job.queue).zip(self.record_of(job)).ok_or(Obstacle::Gone)?;
         // A letter that has died again still faces this question when it goes back.
-        let way = if record.source().is_some() && way == Way::ByTask { Way::Resume } else { way };
+        if record.source().is_some() && way != Way::Restart {
+            return Ok(Start::Resume);
+        }
         self.start_in(job, &record, (queue, job.id), way)
     }
 
@@ -186,17 +191,24 @@ impl Queues {
         (home, died_as): (&StoredQueue, u64),
         way: Way,
     ) -> Result<Start, Obstacle> {
-        match way {
-            Way::Restart => return Ok(Start::Restart),
-            Way::ByTask if record.resumes() && !planted!(in self.planted, RetryGuesses) => {}
-            Way::ByTask | Way::Resume => return Ok(Start::Resume),
+        if way == Way::Restart {
+            return Ok(Start::Restart);
+        } else if !record.resumes() || planted!(in self.planted, RetryGuesses) {
+            return Ok(Start::Resume);
         }
         let queue = self.queues.get(&job.queue).ok_or(Obstacle::Gone)?;
         let (has_handler, undoes) = queue.undoing(job.id, &record.value.content(), home);
+        // A deploy has changed the handler, or somebody has corrected the option. Only a person knows which.
+        let undoes = match (record.life().undoes, undoes) {
+            (Some(then), Some(now)) if then != now => None,
+            (then, now) => then.or(now),
+        };
         match (home.handled(died_as, record, has_handler), undoes) {
             (Handled::Unknown | Handled::Absent, _) | (_, Some(false)) => Ok(Start::Resume),
-            (_, None) => Err(Obstacle::UndoesNotSet),
             (handler, Some(true)) if record.was_undone(handler) => Ok(Start::Restart),
+            // Only now, because one choice covers many jobs, and nothing is left of the steps that were undone.
+            _ if way == Way::Resume => Ok(Start::Resume),
+            (_, None) => Err(Obstacle::UndoesNotSet),
             (_, Some(true)) => Err(Obstacle::NotUndone),
         }
     }

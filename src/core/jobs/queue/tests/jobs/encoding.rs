@@ -169,7 +169,12 @@ fn random_work(random: &mut Random) -> JobOp {
                 By::Id(after),
                 By::Key("1".into()),
                 By::ScopedKey { key: "1".into(), scope: "s".into() },
-            ][random.index(3)]
+                By::Heard {
+                    key: "1".into(),
+                    scope: "s".into(),
+                    topics: TopicPattern::new("a.*").into_iter().collect(),
+                },
+            ][random.index(4)]
             .clone(),
         },
         16 => JobOp::Remove { queue: name(random), which: Which::Key("1".into()) },

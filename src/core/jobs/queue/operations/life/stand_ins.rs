@@ -1,0 +1,105 @@
+//! A child whose key is kept does not run. It stands for the job that has that key.
+//!
+//! If that job has finished, the child is skipped, and leaves a *stand-in* among its parent's results. The called replica
+//! replaces that by the job's kept result, so the reader's permissions count. Otherwise the child has failed: its parent must
+//! not go on before the work is done, and a wait could deadlock two flows.
+
+use crate::core::jobs::queue::items::StoredQueue;
+use crate::core::jobs::queue::items::error::Error;
+use crate::core::jobs::queue::items::flows::{Fate, Shift};
+use crate::core::jobs::queue::items::item_record::ItemRecord;
+use crate::core::jobs::queue::items::kept_keys::Keeping;
+use crate::core::jobs::queue::items::life::deaths::Canceller;
+use crate::core::jobs::queue::items::scopes::Key;
+use crate::core::jobs::queue::operations::new_items::NewBatch;
+use crate::core::jobs::queue::operations::results::NewResults;
+use crate::core::jobs::queue::size::Size;
+use crate::core::jobs::queue::state::Queues;
+use crate::core::jobs::queue::state::totals::Shared;
+use crate::model::operation::QueueId;
+use crate::model::operation::work::job_event::EventKind;
+use crate::model::operation::work::{By, Handled, Link};
+
+/// At how many jobs with its key a child looks. Kept keys let few of them in.
+const MOST_HOLDERS: usize = 16;
+
+impl StoredQueue {
+    /// A new child fails without a handler: what that would undo is the holder's work.
+    pub(in crate::core::jobs::queue) fn fail_for_key(
+        &mut self,
+        id: u64,
+        holder: u64,
+        clock: u64,
+        shared: &mut Shared<'_>,
+    ) {
+        self.with_work(|work, ready| work.end_life(ready, id, clock, Some(Canceller::Parent)));
+        self.change_record(id, |record| {
+            record.error = Error::KeyHeld(holder);
+            record.change_life(|life| life.ended_with_parent = false);
+        });
+        shared.recorder.of_item(EventKind::Dead, self, id);
+    }
+}
+
+impl Queues {
+    /// The job that has a taken key, unless it has finished. The parent's own children do not count, because it joins them.
+    pub(in crate::core::jobs::queue) fn unfinished_holder(
+        &self,
+        id: QueueId,
+        (key, keeping): (&Key, Keeping),
+        parent: Link,
+    ) -> Option<u64> {
+        let queue = self.queues.get(&id)?;
+        let kept = queue.keys()?.kept.of(key);
+        let is_foreign = |job: &u64| match queue.record(*job) {
+            Some(record) => record.parent() != Some(parent),
+            None => !self.dead_jobs(id, &By::Id(*job)).is_empty(),
+        };
+        // The job that has opened a window can be dead, or a dead letter.
+        let mut holders =
+            queue.live_with(key).take(MOST_HOLDERS).chain(kept.iter().map(|it| it.id));
+        holders.find(is_foreign).filter(|_| keeping.is_window || kept.is_empty())
+    }
+
+    /// If this dead child leaves nothing behind, and its key is taken: the job that has it, unless that has finished.
+    pub(super) fn holder_for(&self, id: QueueId, child: &ItemRecord) -> Option<Option<u64>> {
+        let is_handled = !matches!(child.life().handler, Handled::Pending | Handled::Failed);
+        let parent = child.parent().filter(|_| is_handled && !child.has_children())?;
+        let (queue, key) = self.queues.get(&id).zip(child.scoped_key())?;
+        // Any other child has opened its key's window itself.
+        let has_lost_key = matches!(child.error, Error::KeyHeld(_));
+        let keeping = queue.keeping_of(child).filter(|it| !it.is_window || has_lost_key)?;
+        let is_taken = queue.is_taken(&key, false, Some(keeping));
+        is_taken.then(|| self.unfinished_holder(id, (&key, keeping), parent))
+    }
+
+    /// The stand-ins of the skipped children of a call, and the memory that they need.
+    pub(in crate::core::jobs::queue::operations) fn plan_stand_ins(
+        &self,
+        batches: &[NewBatch<'_>],
+    ) -> (NewResults, Size) {
+        let (mut all, mut size) = (NewResults::new(), Size::default());
+        for NewBatch { target, items, .. } in batches {
+            let Some(parent) = target.spawner().filter(|_| !self.is_frozen()) else { continue };
+            let skipped = items.iter().filter(|it| it.is_skipped());
+            for stand_in in skipped.filter_map(|it| it.pushed.stand_in(target.name)) {
+                size += Size::of_result(&stand_in) + Size::of_parents(all.is_empty().into());
+                all.entry(parent).or_default().push((stand_in.clone(), stand_in));
+            }
+        }
+        (all, size)
+    }
+
+    /// A child has returned with its parent, but another job has done its work meanwhile. It has paid ahead for its result.
+    pub(super) fn skip_returned(&mut self, job: Link, record: &ItemRecord) {
+        let (Some(parent), Some(queue)) = (record.parent(), self.queues.get(&job.queue)) else {
+            return;
+        };
+        let stand_in = record.value.content().stand_in(&queue.name.to_string());
+        self.remove_items(job.queue, &[job.id], EventKind::Removed);
+        self.untold.add(parent, Shift::of(1, Some(Fate::Removed), Fate::Skipped));
+        let is_there = self.record_of(parent).is_some_and(|it| it.children().is_some());
+        let results = stand_in.filter(|_| is_there).map(|it| (parent, vec![(it.clone(), it)]));
+        self.store_results(results.into_iter().collect());
+    }
+}
