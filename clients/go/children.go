@@ -146,8 +146,8 @@ func (j *Job) spawn(ctx context.Context, e *entry, children iter.Seq[NewJob], o 
 // It returns [ErrWaiting] while a child is live.
 //
 // If a child has failed, this job is dead. With [AllowFailures], that child's result is the zero R instead.
-// So is that of a child which was skipped for its key, or acked without a result. See [Job.MissingResults].
-// Those two are no failures if R promises no result: any, struct{} or [json.RawMessage].
+// A child that was skipped for its key gives that key's kept result. See [Job.MissingResults] for children without any.
+// Those are no failures if R promises no result: any, struct{} or [json.RawMessage].
 //
 // The worker needs the permission read or work on the queues of children with results. Without it, the job waits until that is granted.
 func Join[R any](ctx context.Context, job *Job, options ...FlowOption) (results []R, err error) {
@@ -174,11 +174,12 @@ func Join[R any](ctx context.Context, job *Job, options ...FlowOption) (results 
 		}
 		if err == nil && e.Failed == nil {
 			e.Through = reading.Through
-			o, needed := optionsOf(options), 0
-			if o.needsResults = o.needsResults || promisesResult(reflect.TypeFor[R]()); o.needsResults {
-				needed = len(gaps)
+			o := optionsOf(options)
+			join := api.Join{Missing: uint64(max(labels-reading.Got, 0)), Lost: uint64(reading.Lost), AllowFailures: o.allowFailures}
+			if o.needsResults || promisesResult(reflect.TypeFor[R]()) {
+				join.Needed = uint64(len(gaps))
 			}
-			err = job.judgeAndSave(ctx, e, counts, labels-reading.Got, needed, o)
+			err = job.judgeAndSave(ctx, e, counts, labels, join)
 		}
 		if err == nil && labels-reading.Got > *e.Failed {
 			err = job.mistake("results that an earlier run has joined are lost: see `ftqueue check-bodies`")
@@ -203,11 +204,7 @@ func (j *Job) joinAtEnd(ctx context.Context) error {
 		if j.saver.counts().Live > 0 {
 			return j.decide(waiting{})
 		}
-		page, err := j.listResults(ctx, afterAll)
-		if err == nil {
-			err = j.judgeChildren(e, value(page.Children), 0, 0, flowOptions{})
-		}
-		return j.decide(err)
+		return j.decide(j.askVerdict(ctx, e, afterAll, api.Join{}))
 	})
 }
 
@@ -266,12 +263,11 @@ func Fold[T, R any](ctx context.Context, job *Job, name string, children iter.Se
 		}
 		if err == nil && e.Failed == nil {
 			counts.Live += uint64(e.Sent - sent)
-			needed := 0
-			// The counts cannot tell a skipped child from a skipped sibling, which is how a crawl avoids repeats.
-			if o.needsResults = promisesResult(reflect.TypeFor[R]()); o.needsResults && !o.siblings {
-				needed = e.Sent - e.Got
+			join := api.Join{Missing: uint64(max(e.Sent-e.Got, 0)), Lost: uint64(e.Lost), AllowFailures: o.allowFailures}
+			if promisesResult(reflect.TypeFor[R]()) {
+				join.Needed, join.HasSiblings = join.Missing, o.siblings
 			}
-			err = job.judgeAndSave(ctx, e, counts, e.Sent-e.Got, needed, o)
+			err = job.judgeAndSave(ctx, e, counts, e.Sent, join)
 		}
 		if err == nil {
 			f.pass(e)
@@ -325,7 +321,7 @@ func readResults[R any](ctx context.Context, job *Job, reading, saved *entry, la
 		if labels == 0 {
 			after = afterAll
 		}
-		page, err := job.listResults(ctx, after)
+		page, err := job.listResults(ctx, after, nil)
 		if err != nil {
 			return api.Children{}, err
 		}
@@ -334,7 +330,9 @@ func readResults[R any](ctx context.Context, job *Job, reading, saved *entry, la
 			if saved.Failed != nil && row.Number > saved.Through {
 				return counts, nil
 			}
-			reading.Through = row.Number
+			if reading.Through = row.Number; len(row.Body) == 0 {
+				reading.Lost++
+			}
 			result, index, ok := parseResult(row.Body, job.flow.firstLabel, labels)
 			if !ok {
 				continue
@@ -356,14 +354,14 @@ func readResults[R any](ctx context.Context, job *Job, reading, saved *entry, la
 	}
 }
 
-// No result has a higher number, so the page after it has only the counts and the first failure.
+// No result has a higher number, so the page after it has only the counts.
 const afterAll = 1 << 62
 
 // listResults ends the run at no cost if a permission is missing. The results stay, and an operator can grant it.
-func (j *Job) listResults(ctx context.Context, after uint64) (page *api.ListResultsResponse, _ error) {
+func (j *Job) listResults(ctx context.Context, after uint64, join *api.Join) (page *api.ListResultsResponse, _ error) {
 	var denial error
 	err := j.worker.persist(ctx, func() (err error) {
-		page, err = j.Client().API.ListResults(ctx, api.ListResultsRequest{Lease: &j.Lease, After: after, PageSize: 1000})
+		page, err = j.Client().API.ListResults(ctx, api.ListResultsRequest{Lease: &j.Lease, After: after, PageSize: 1000, Join: join})
 		if refusal, _ := errors.AsType[*Error](err); value(refusal).Code == "permission_denied" {
 			denial, err = err, nil
 		}
@@ -377,7 +375,6 @@ func (j *Job) listResults(ctx context.Context, after uint64) (page *api.ListResu
 		return nil, j.failed("list the results of its children", err)
 	}
 	j.saver.setCounts(page.Children)
-	j.flow.firstFailure = page.FirstFailure
 	return page, nil
 }
 
@@ -393,59 +390,41 @@ func parseResult(body []byte, firstLabel, labels int) (result childResult, index
 }
 
 // judgeAndSave saves nothing if the join fails, so that a retry judges again.
-func (j *Job) judgeAndSave(ctx context.Context, e *entry, counts api.Children, missing, needed int, o flowOptions) error {
-	if err := j.judgeChildren(e, counts, missing, needed, o); err != nil {
+func (j *Job) judgeAndSave(ctx context.Context, e *entry, counts api.Children, labels int, join api.Join) (err error) {
+	switch {
+	case counts.Live > 0:
+		return waiting{}
+	case badOf(counts) == 0 && join.Missing == 0:
+		e.Bad, e.Skipped, e.Failed = 0, nil, new(0)
+	case labels == 0:
+		err = j.askVerdict(ctx, e, afterAll, join)
+	default:
+		err = j.askVerdict(ctx, e, e.Through, join)
+	}
+	if err != nil {
 		return err
 	}
 	return j.record(ctx, e, api.SaveRequest{})
 }
 
-// judgeChildren notes its verdict in the entry.
-// The function relies on needed of the missing results. Only AllowFailures excuses those.
-func (j *Job) judgeChildren(e *entry, counts api.Children, missing, needed int, o flowOptions) error {
-	if counts.Live > 0 {
+// askVerdict notes the cluster's verdict in the entry. This run has read the results through the number after.
+func (j *Job) askVerdict(ctx context.Context, e *entry, after uint64, join api.Join) error {
+	before := &j.flow.joined
+	join.BadBefore = uint64(before.Bad)
+	join.SkippedBefore = min(uint64(*cmp.Or(before.Skipped, &before.Bad)), j.saver.counts().Skipped)
+	page, err := j.listResults(ctx, after, &join)
+	switch {
+	case err != nil:
+		return err
+	case page.Verdict == nil:
 		return waiting{}
+	case page.Verdict.Error != "":
+		return Reject(errors.New(page.Verdict.Error))
 	}
-	if e.Bad, e.Skipped = badOf(counts), nil; e.Bad > 0 {
-		e.Skipped = new(int(counts.Skipped))
-	}
-	bad := max(e.Bad-j.flow.joined.Bad, 0)
-	e.Failed = new(max(missing, bad))
-	skipped := min(j.flow.newlySkipped(e), *e.Failed)
-	excused, acked := skipped, max(missing-bad, 0)
-	if !o.allowFailures {
-		excused = min(skipped, max(*e.Failed-needed, 0))
-	}
-	if e.Excused = excused; !o.needsResults {
-		e.Excused += acked
-	}
-	if e.failures() > 0 && !o.allowFailures {
-		cure := ""
-		if counts.Removed > 0 {
-			cure = "; after a removal, retry from the start"
-		} else if skipped > excused {
-			cure = "; a child that is skipped for its key has no result: use AllowFailures, or spawn with NoResults"
-		}
-		return Reject(fmt.Errorf("%d%s: %d dead, %d removed, %d skipped; %d without a result%s%s",
-			e.failures(), joinFailed, counts.Dead, counts.Removed, counts.Skipped, acked, cure, describe(j.flow.firstFailure)))
-	}
-	if excused > 0 {
-		j.log(slog.LevelWarn, fmt.Sprintf("goes on without %d of its children, which were skipped for their deduplication keys: "+
-			"the jobs that hold those keys may not have ended", excused))
-	}
+	e.Bad, e.Skipped = int(page.Verdict.Bad), new(int(page.Verdict.Skipped))
+	e.Failed, e.Excused = new(int(page.Verdict.Failed)), int(page.Verdict.Excused)
 	return nil
 }
 
+// The error of a failed join has this.
 const joinFailed = " of its children failed"
-
-// describe ends the error of a join. The first cause must fit into the end that each ancestor keeps of its error.
-func describe(first *api.Failure) string {
-	if first == nil || first.ID == 0 {
-		return ""
-	}
-	text := first.Error
-	if !strings.Contains(text, joinFailed) {
-		text = cut(text, 200, 250)
-	}
-	return fmt.Sprintf("; the first is job %d of task %s: %s", first.ID, first.Task, text)
-}

@@ -70,7 +70,7 @@ func (c *Client) Cancel(ctx context.Context, job JobRef) (cancelled bool, err er
 // A job that has failed becomes cancelled too, also as a dead letter.
 // It needs the permission manage on the queue that has the job. It fails with [ErrNotFound] if there is no such job.
 func (c *Client) CancelFlow(ctx context.Context, job JobRef) (FlowChange, error) {
-	return c.changeFlow(ctx, job, api.FlowActionCancel, (*subscriber).toCancel)
+	return c.changeFlow(ctx, job, api.FlowActionCancel)
 }
 
 // RetryFlow retries a dead job with its whole flow. Of a live job, it retries the descendants that have failed. By key, it takes the newest job.
@@ -79,46 +79,38 @@ func (c *Client) CancelFlow(ctx context.Context, job JobRef) (FlowChange, error)
 // The job is delayed until its failure handlers have ended, and no other job with its key runs. A dead letter moves back, and gets a new ID.
 // If a job stays dead, the error is a [LeftDeadError]. Otherwise it is like [Client.CancelFlow].
 func (c *Client) RetryFlow(ctx context.Context, job JobRef) (FlowChange, error) {
-	return c.changeFlow(ctx, job, api.FlowActionRetry, (*subscriber).toRetry)
+	return c.changeFlow(ctx, job, api.FlowActionRetry)
 }
 
-// ResumeFlow is [Client.RetryFlow], but keeps the finished steps and children, whatever a failure handler has done.
+// ResumeFlow is [Client.RetryFlow], but keeps the finished steps and children where [Undoes] cannot decide.
 func (c *Client) ResumeFlow(ctx context.Context, job JobRef) (FlowChange, error) {
-	return c.changeFlow(ctx, job, api.FlowActionResume, (*subscriber).toRetry)
+	return c.changeFlow(ctx, job, api.FlowActionResume)
 }
 
 // RestartFlow is [Client.RetryFlow] from the start, for a dead job: it first removes its descendants, steps, results and signals.
 func (c *Client) RestartFlow(ctx context.Context, job JobRef) (FlowChange, error) {
-	return c.changeFlow(ctx, job, api.FlowActionRestart, (*subscriber).toRetry)
+	return c.changeFlow(ctx, job, api.FlowActionRestart)
 }
 
-func (c *Client) changeFlow(ctx context.Context, job JobRef, action api.FlowAction, choose func(*subscriber) ([]string, error)) (sum FlowChange, err error) {
-	request := api.ChangeFlowRequest{Queue: job.Queue, Action: action, Task: job.Task}
+func (c *Client) changeFlow(ctx context.Context, job JobRef, action api.FlowAction) (sum FlowChange, err error) {
+	request := api.ChangeFlowRequest{Queue: job.Queue, Action: action, Task: job.Task, KeyScope: job.scope(), Topics: job.Topics}
 	if request.ID, request.Key, err = job.target(); err != nil {
 		return sum, err
 	}
-	scopes, err := c.scopesOf(ctx, job, choose)
-	if err != nil {
-		return sum, err
-	}
 	var left []api.LeftDead
-	err = inScopes(scopes, action == api.FlowActionCancel, func(scope string) error {
-		request.KeyScope = scope
-		for more := true; more; more = request.PageToken != "" {
-			page, err := c.API.ChangeFlow(ctx, request)
-			if request.PageToken = value(page).NextPageToken; err != nil {
-				return err
-			}
-			sum = FlowChange{
-				sum.Jobs + page.Jobs, sum.Descendants + page.Descendants,
-				sum.Unreached + page.Unreached, sum.Gone + page.Gone, sum.Skipped + page.Skipped,
-			}
-			left = append(left, value(page.LeftDead)...)
+	for more := true; more; more = request.PageToken != "" {
+		page, err := c.API.ChangeFlow(ctx, request)
+		if err != nil {
+			return sum, err
 		}
-		return nil
-	})
-	if err == nil && len(left) > 0 {
-		err = &LeftDeadError{left}
+		sum = FlowChange{
+			sum.Jobs + page.Jobs, sum.Descendants + page.Descendants,
+			sum.Unreached + page.Unreached, sum.Gone + page.Gone, sum.Skipped + page.Skipped,
+		}
+		left, request.PageToken = append(left, value(page.LeftDead)...), page.NextPageToken
 	}
-	return sum, err
+	if len(left) > 0 {
+		return sum, &LeftDeadError{left}
+	}
+	return sum, nil
 }

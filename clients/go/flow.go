@@ -55,6 +55,7 @@ type entry struct {
 	Ended      bool   `json:"ended,omitzero"`
 	Through    uint64 `json:"through,omitzero"`
 	Got        int    `json:"got,omitzero"`
+	Lost       int    `json:"lost,omitzero"`
 	Bad        int    `json:"bad,omitzero"`
 	Skipped    *int   `json:"skipped,omitzero"`
 	Failed     *int   `json:"failed,omitzero"`
@@ -90,7 +91,6 @@ type flow struct {
 	missing []int
 	// Whether a spawn has followed it, and whether later runs need the results of a join.
 	unjoined, keepsResults bool
-	firstFailure           *api.Failure
 	// The numbers of the signals that this run has read, and the sender of the latest wait's.
 	read         []uint64
 	sender       string

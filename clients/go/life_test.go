@@ -78,7 +78,7 @@ func TestUndoesOrTheCallerChoosesHowARetryGoesOn(t *testing.T) {
 		"not given":       {nil, (*ftqueue.Client).RetryFlow, nil},
 		"resume":          {nil, (*ftqueue.Client).ResumeFlow, onward},
 		"restart":         {nil, (*ftqueue.Client).RestartFlow, again},
-		"true, a resume":  {new(true), (*ftqueue.Client).ResumeFlow, onward},
+		"true, a resume":  {new(true), (*ftqueue.Client).ResumeFlow, again},
 		"false, restarts": {new(false), (*ftqueue.Client).RestartFlow, again},
 	} {
 		for _, hasLetters := range []bool{false, true} {

@@ -232,23 +232,6 @@ func TestACancelReachesFailedJobsAndDeadLetters(t *testing.T) {
 	}
 }
 
-func TestASubscriberCancelsWithoutAPermissionForTheDeadLetterQueue(t *testing.T) {
-	base, fake := onFake(t)
-	s := base.deploy()
-	index, _, publish := s.subscriber("*")
-	publish("7", 3)
-	denied := 0
-	fake.intercept(func(request any) error {
-		if strings.Contains(fmt.Sprint(request), s.queue+".dead") {
-			denied++
-			return &ftqueue.Error{Code: "permission_denied"}
-		}
-		return nil
-	})
-	billed := s.send(s.task("other", square), 1, seven)
-	s.equal([]any{must(s.client.CancelFlow(s.ctx, index.ByKey("7"))).Jobs, denied > 0, s.job(billed).State}, []any{uint64(1), true, api.StateReady})
-}
-
 func TestADeadJobIsOutdatedOnceALaterOneWithItsKeyHasSucceeded(t *testing.T) {
 	for _, hasLetters := range []bool{false, true} {
 		t.Run(fmt.Sprint(hasLetters), func(t *testing.T) {
@@ -405,7 +388,6 @@ func TestASkippedChildIsNoFailure(t *testing.T) {
 		s.signalTwice(id)
 		s.drain()
 		s.equal(must(parent.Result(s.ctx, s.client, id)), 0)
-		s.equal(strings.Count(s.log.String(), "goes on without 1 of its children"), 2)
 	})
 }
 
@@ -437,10 +419,12 @@ func TestASkippedChildFailsOnlyIfItsResultIsExpected(t *testing.T) {
 		}
 		s.drain()
 		for _, id := range dead {
-			s.isDead(id, "skipped for its key has no result: use AllowFailures, or spawn with NoResults")
+			s.isDead(id, "gives only a result that its task has kept")
 		}
 		s.equal(s.settings().Dead, uint64(len(dead)))
-		s.equal(strings.Count(s.log.String(), "may not have ended"), len(done))
+		for _, id := range done {
+			s.equal(must(s.client.API.GetJob(s.ctx, api.GetJobRequest{Queue: s.queue, ID: id})).Item == nil, true)
+		}
 	})
 }
 

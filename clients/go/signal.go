@@ -52,16 +52,8 @@ func (s Signal[T]) Send(ctx context.Context, client *Client, job JobRef, value T
 	if request.ID, request.Key, err = job.target(); err != nil {
 		return false, err
 	}
-	scopes, err := client.scopesOf(ctx, job, func(s *subscriber) ([]string, error) { return s.toSignal(given.once != "") })
-	if err != nil {
-		return false, err
-	}
-	var response *api.SendSignalResponse
-	err = inScopes(scopes, false, func(scope string) (err error) {
-		request.KeyScope = scope
-		response, err = client.API.SendSignal(ctx, request)
-		return err
-	})
+	request.KeyScope, request.Topics = job.scope(), job.Topics
+	response, err := client.API.SendSignal(ctx, request)
 	return err == nil && response.EndedWait, err
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -63,7 +64,7 @@ func causesOf(err error) (causes []error) {
 		}
 		return nil
 	})
-	return where(causes, func(cause error) bool { return cause != nil })
+	return slices.DeleteFunc(slices.Clone(causes), func(cause error) bool { return cause == nil })
 }
 
 // tracebacks has those that wait for AddTracebacks. It drops what exceeds its bounds, so a storm of failures costs little.

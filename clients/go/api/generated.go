@@ -1299,6 +1299,26 @@ type ListResultsRequest struct {
 	After uint64 `wire:"3"`
 	// The most results: up to 1,000; 100 if not set.
 	PageSize int32 `wire:"4"`
+	// Asks for a verdict. Send it after the last page, unless no result is missing and all children are done.
+	Join *Join `wire:"5"`
+}
+
+// What a parent has found among its results.
+type Join struct {
+	// How many results it lacks.
+	Missing uint64 `wire:"1"`
+	// How many of those its function relies on.
+	Needed uint64 `wire:"2"`
+	// How many of those had an empty body.
+	Lost uint64 `wire:"3"`
+	// Whether it goes on after failures.
+	AllowFailures bool `wire:"4"`
+	// Verdict.bad of its join before this one; 0 for the first.
+	BadBefore uint64 `wire:"5"`
+	// The same for Verdict.skipped.
+	SkippedBefore uint64 `wire:"6"`
+	// Whether `needed` includes siblings. A skipped one is then excused: that is how a crawl avoids repeats.
+	HasSiblings bool `wire:"7"`
 }
 
 // The response of ListResults.
@@ -1313,16 +1333,32 @@ type ListResultsResponse struct {
 	Sequence uint64 `wire:"4"`
 	// Only on the last page: its first dead child, unless the caller can neither read that one's queue nor work on it.
 	FirstFailure *Failure `wire:"5"`
+	// The answer to `join`. It is not set if children are live, or further results have come: wait for 0 then.
+	Verdict *Verdict `wire:"6"`
 }
 
 // What a child has returned.
 type ChildResult struct {
 	// It rises with each result of one parent, from 1.
 	Number uint64 `wire:"1"`
-	// See NewResult.body.
+	// See NewResult.body. A child that was skipped gives the kept result of its key, or else `{}`.
 	Body []byte `wire:"2"`
 	// Whether no replica has an intact copy. `body` is then empty.
 	BodyLost bool `wire:"3"`
+}
+
+// How a join has gone. A parent keeps the counts in its checkpoint.
+type Verdict struct {
+	// How many of all its children so far are dead, removed or skipped.
+	Bad uint64 `wire:"1"`
+	// How many of those were skipped.
+	Skipped uint64 `wire:"2"`
+	// How many children of this join have failed or have no result. If a later run lacks more results, those are lost.
+	Failed uint64 `wire:"3"`
+	// How many of those are no failures, because nobody relies on their results.
+	Excused uint64 `wire:"4"`
+	// If set, the parent must be released as dead, with this error.
+	Error string `wire:"5"`
 }
 
 // The request of SendSignal.
@@ -1346,6 +1382,8 @@ type SendSignalRequest struct {
 	KeyScope string `wire:"8"`
 	// With id: a job of another task is not found.
 	Task string `wire:"9"`
+	// With key and key_scope: up to 200 patterns of topics. Their events are found too, whatever their scopes.
+	Topics []string `wire:"10"`
 }
 
 // The response of SendSignal.
@@ -1376,6 +1414,8 @@ type ChangeFlowRequest struct {
 	KeyScope string `wire:"6"`
 	// With id: a job of another task is not found.
 	Task string `wire:"7"`
+	// With key and key_scope: up to 200 patterns of topics. Their events are found too, whatever their scopes.
+	Topics []string `wire:"8"`
 }
 
 // What is done to the flow.

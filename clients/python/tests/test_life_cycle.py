@@ -294,6 +294,143 @@ def test_a_deploy_during_a_scheduled_flow_does_not_stop_its_schedule(ftqueue_fak
     assert books[0] == "before" and books.count("after") >= 5
 
 
+def test_a_resume_of_many_jobs_ships_on_no_charge_that_is_known_to_be_undone(app, books, work):
+    order, id = order_that_was_refunded(app, books, work, undoes=True)
+    assert order.retry(id, resume=True) == 1
+    work(lambda: "ship" in books)
+    assert books[2:] == ["charge", "ship"]
+
+
+@pytest.mark.parametrize("undoes", [True, False])
+def test_a_retry_does_not_judge_an_old_handler_by_the_option_of_a_new_one(shared, app, books, work, undoes):
+    _, id = order_that_was_refunded(app, books, work, undoes=undoes)
+    deployed = ftqueue.App(name="shop")
+    order = deployed.task(lambda job: None, name="order", on_failure=noting(books, "new"), undoes=not undoes)
+    deployed.declare()
+    with pytest.raises(ftqueue.Error, match="stay dead: .*when the handler ran"):
+        order.retry(id)
+
+
+def test_a_failed_handler_has_the_steps_of_its_job_after_a_purge(app, books, work):
+    def refund(job, failure, arguments):
+        books.append(failure.steps["charge"])
+        if len(books) == 1:
+            raise ftqueue.Reject("the provider is down")
+
+    @app.task(on_failure=refund)
+    def order(job):
+        job.step("charge", lambda: "payment 7")
+        raise ftqueue.Reject("out of stock")
+
+    id = order.send()
+    work(lambda: books)
+    assert app.client.remove_items("default", ids=[id]) == 1
+    [handler] = app.client.find_items("default", Filter(task="order.on_failure"))
+    app.client.change_items("default", "retry", [handler.id])
+    work(lambda: not app.client.list_items("default"))
+    assert books == ["payment 7", "payment 7"]
+
+
+def test_the_job_of_a_renamed_task_does_not_stop_the_schedule_of_its_group(ftqueue_fake, books):
+    app = ftqueue.App(name="shop")
+    app.queue("default", max_leased_per_group=1)
+    app.task(lambda job: books.append("new"), name="new", group="report", cron="@every 60s")
+    app.client.push("default", [ftqueue.NewItem("{}", headers={"task": "old"}, group="report")])
+    ftqueue_fake.run(app, duration=600, raise_errors=False)
+    assert len(books) >= 9
+    assert [job.task for job in app.client.list_items("default", state="dead")] == ["old"]
+
+
+def month_of(app, books, **options):
+    @app.task(key="{n}", keep_result=3600, on_failure=noting(books, "refund"), undoes=False, **options)
+    def pay(job, n: int) -> int:
+        books.append(n)
+        return 10 * n
+
+    @app.task(keep_result=3600)
+    def month(job, ns: list[int]) -> list[int]:
+        return list(job.join(job.spawn("pay", [pay.child(n=n) for n in ns])))
+
+    return pay, month
+
+
+@pytest.mark.parametrize("keeping", [{"keep_keys": 3600}, {"key_window": 3600}])
+def test_a_skipped_child_gives_the_kept_result_of_its_key(app, books, work, keeping):
+    _, month = month_of(app, books, **keeping)
+    for ns in ([1, 2], [1, 3, 2, 3]):
+        id = month.send(ns=ns)
+        work(lambda: month.status(id).state == "done")  # noqa: B023
+        assert month.result(id) == [10 * n for n in ns]
+    assert books == [1, 2, 3]
+
+
+@pytest.mark.parametrize("keeping", [{"keep_keys": 3600}, {"key_window": 3600}])
+def test_a_parent_does_not_go_on_before_the_job_with_the_key_of_its_child(app, books, work, keeping):
+    pay, month = month_of(app, books, **keeping)
+    holder, id = pay.using(delay=600).send(n=1), month.send(ns=[1, 2])
+    work(lambda: month.status(id).state == "dead")
+    assert f"job {holder} has its key" in app.client.get_item("default", id=id).last_error
+    with pytest.raises(ftqueue.Error) as raised:
+        month.retry(id)
+    assert raised.value.reason == "KEY_USED"
+    app.client.change_items("default", "retry_now", [holder])
+    work(lambda: 1 in books)
+    month.retry(id)
+    work(lambda: month.status(id).state == "done")
+    assert (month.result(id), books) == ([10, 20], [2, 1])
+
+
+def test_a_retried_child_is_skipped_if_another_flow_has_done_its_work(app, books, work):
+    @app.task(key="{n}", keep_keys=3600, keep_result=3600)
+    def pay(job, n: int) -> int:
+        books.append(n)
+        if len(books) <= 2:
+            raise ftqueue.Reject("declined")
+        return 10 * n
+
+    @app.task(keep_result=3600)
+    def month(job, ns: list[int]) -> list[int]:
+        return list(job.join(job.spawn("pay", [pay.child(n=n) for n in ns])))
+
+    january = month.send(ns=[1, 2])
+    work(lambda: month.status(january).state == "dead")
+    february = month.send(ns=[2])
+    work(lambda: month.status(february).state == "done")
+    assert pay.result(key="2") == 20
+    month.retry(january)
+    work(lambda: month.status(january).state == "done")
+    assert (month.result(january), books) == ([10, 20], [1, 2, 2, 1])
+
+
+def test_a_parent_is_dead_if_the_result_of_a_skipped_child_is_gone_in_a_later_run(ftqueue_fake, books):
+    app = ftqueue.App(name="shop")
+    pay, _ = month_of(app, books, keep_keys=86_400)
+
+    @app.task
+    def slow(job):
+        books.append(list(job.join(job.spawn("pay", [pay.child(n=1)]))))
+        job.sleep(7200)
+
+    pay.send(n=1)
+    id = slow.send()
+    ftqueue_fake.run(app, duration=8000, raise_errors=False)
+    assert books == [1, [10]]
+    assert "are lost" in app.client.get_item("default", id=id).last_error
+
+
+@pytest.mark.parametrize("end", ["commit", "wait"])
+def test_a_call_that_ends_a_cancelled_attempt_shows_that_it_has_stopped(end):
+    with replica() as client:
+        client.push("q", [ftqueue.NewItem("{}", key="k")])
+        [first] = client.receive("q")
+        client.change_items("q", "cancel", [first.id])
+        client.push("q", [ftqueue.NewItem("{}", key="k")])
+        assert not client.receive("q", wait=0)
+        with pytest.raises(ftqueue.LeaseLost):
+            client.commit([first], {"next": ["{}"]}) if end == "commit" else client.save(first, 1, wait=0)
+        assert len(client.receive("q", wait=0)) == 1
+
+
 def test_a_task_changes_no_job_of_another_task_by_its_id(app):
     remind, invoice = (app.task(lambda job: None, name=name) for name in ("remind", "invoice"))
     id = invoice.send()

@@ -216,7 +216,7 @@ def test_a_schedule_can_fire_each_second(shared, app):
         app.declare()
 
 
-def test_a_renamed_cron_task_fires_while_an_old_job_holds_its_key(shared, caplog):
+def test_a_renamed_cron_task_fires_while_an_old_job_holds_its_key(shared):
     before, after, keys = ftqueue.App(name="shop"), ftqueue.App(name="shop"), []
     report = before.task(lambda job: None, name="report", cron="0 3 29 2 *", key="nightly", key_scope="shop")
     after.task(lambda job: keys.append(job.item.key), name="daily", cron="@every 1s", key="nightly", key_scope="shop")
@@ -224,10 +224,8 @@ def test_a_renamed_cron_task_fires_while_an_old_job_holds_its_key(shared, caplog
     old = report.send()
     with working(after):
         until(lambda: keys)
-    assert keys[0] == "daily:nightly" and "because the task 'report', which this app lacks" in caplog.text
+    assert keys[0] == "nightly"
     assert report.cancel(old) == 1
-    after.declare(prune=True)
-    assert [(it.name, it.item.key) for it in after.client.list_schedules("default")] == [("daily", "nightly")]
 
 
 def test_a_renamed_cron_task_keeps_its_key_if_no_old_job_is_left(shared):
@@ -334,15 +332,17 @@ def test_a_mistake_inside_a_job(fake, app, mistake, cure):
 
 
 @pytest.mark.parametrize("by_key", [True, False])
-@pytest.mark.parametrize("options", [{}, {"with_children": False}])
-def test_a_cancel_always_reaches_children(fake, app, caplog, by_key, options):
+def test_a_cancel_always_reaches_children(fake, app, by_key):
     child = app.task(lambda job: None, name="child", delay=60)
     parent = app.task(lambda job: job.spawn("one", [child.child()]), name="parent", key="7")
     id = parent.send()
     fake.run(app)
-    parent.cancel(**({"key": "7"} if by_key else {"id": id}), **options)
+    which = {"key": "7"} if by_key else {"id": id}
+    with pytest.raises(ValueError, match="children end with their parent"):
+        parent.cancel(**which, with_children=False)
+    assert fake.sent(child)[0].state == "delayed"
+    parent.cancel(**which)
     assert fake.sent(child)[0].state == "dead"
-    assert ("ignores with_children=False" in caplog.text) == bool(options)
 
 
 def test_a_client_that_knows_one_of_several_replicas(cluster, caplog):

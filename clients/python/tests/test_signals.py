@@ -303,7 +303,7 @@ def test_the_first_cause_survives_any_nesting(ftqueue_fake, app):
 
     id = nest.send(12)
     ftqueue_fake.run(app, raise_errors=False)
-    assert "first nest 13: the disk is full" in nest.status(id).error
+    assert "first is job 13 of task nest: the disk is full" in nest.status(id).error
 
 
 @pytest.mark.parametrize("kind", ["follow-up", "step after a join"])

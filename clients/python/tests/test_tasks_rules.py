@@ -480,10 +480,10 @@ def test_a_skipped_child_fails_its_flow_if_its_result_is_expected(fake_or_shared
     status = ends[call].status(id)
     assert status.state == "dead"
     assert status.error.startswith("1 of its children failed: 0 dead, 0 removed, 1 skipped")
-    assert "use allow_failures, or spawn with results=False" in status.error
+    assert "gives only a result that its task has kept" in status.error
 
 
-def test_a_skipped_child_is_only_logged_if_no_result_is_expected(ftqueue_fake, caplog):
+def test_a_skipped_child_is_no_failure_if_no_result_is_expected(ftqueue_fake):
     app = ftqueue.App(name="shop")
     app.queue("default", keep_keys=60)
 
@@ -516,5 +516,3 @@ def test_a_skipped_child_is_only_logged_if_no_result_is_expected(ftqueue_fake, c
     id = parent.send()
     ftqueue_fake.run(app)
     assert parent.result(id) == [[1, None, None, 7, None], [3, None], 0, 11]
-    warnings = [text for text in caplog.messages if "may not have ended" in text]
-    assert [text.partition(" goes on without ")[2][0] for text in warnings] == ["3", "1", "1", "1"]

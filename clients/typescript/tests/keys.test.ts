@@ -191,7 +191,7 @@ onBoth("tasks that name one scope share their keys, also in a batch", async (app
   const last = app.task("last", ({ results }: { results: unknown[] }) => results, { batch: true, keepResult: "1h" });
   const id = await last.after(sms, [{}], { allowFailures: true }).send({});
   await run();
-  assert.deepEqual([await sms.result(SEVEN, NOW), await last.result(id, NOW)], ["mailed", [null]]);
+  assert.deepEqual([await sms.result(SEVEN, NOW), await last.result(id, NOW)], ["mailed", ["mailed"]]);
   assert.throws(() => app.task("all", { keyScope: "" }), /name one scope on the tasks that share keys/);
 });
 
@@ -313,11 +313,11 @@ onBoth("a flow that reads the result of a skipped child is dead at once", async 
   for (const id of ids) {
     const { item } = await app.client.call("GetItem", { queue: child.queue, id: id ?? 0n });
     assert.equal(item.state, "STATE_DEAD");
-    assert.match(item.lastError, /skipped for its key has no result: use allowFailures, or spawn with results: false/);
+    assert.match(item.lastError, /skipped without a kept result: use allowFailures|gives only a result that its task has kept/);
   }
 });
 
-onBoth("a skipped child is only logged if nothing reads its result", async (app, run, log) => {
+onBoth("a skipped child is no failure if nothing reads its result", async (app, run) => {
   const pay = app.task("pay", () => {}, { keepKeys: "1h" });
   const flow = async (_: object, job: Job) => {
     await job.spawn("read by nothing", pay, [{}, {}, {}], { key: "a" });
@@ -329,5 +329,4 @@ onBoth("a skipped child is only logged if nothing reads its result", async (app,
   const id = await parent.send({});
   await run();
   assert.deepEqual(await parent.result(id, NOW), [3, [], 1]);
-  assert.deepEqual(log.join().match(/(?<=goes on without )\d/g), ["2", "1", "1"]);
 });

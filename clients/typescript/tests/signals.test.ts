@@ -235,7 +235,10 @@ onBoth("the first cause survives nested joins, and a step in a catch is not lost
   });
   const id = await level.send({ n: 8 });
   await run();
-  assert.match((await level.status(id)).error, /^1 of its children failed.*first: task level, job 2: .*job 9: the disk is full/);
+  assert.match(
+    (await level.status(id)).error,
+    /^1 of its children failed.*first is job 2 of task level: .*job 9 of task level: the disk is full/,
+  );
   assert.match(log.join(), /step 'undo' does not run.*onFailure/);
 });
 
@@ -254,7 +257,8 @@ onBoth("a cancelled flow shows no progress, fires no handler for idle children, 
   );
   await parent.send({});
   await run();
-  assert.equal(await parent.cancel({ key: "flow" }, { children: false }), 3);
+  await assert.rejects(parent.cancel({ key: "flow" }, { children: false }), /children end with their parent/);
+  assert.equal(await parent.cancel({ key: "flow" }), 3);
   await run();
   const { done, total } = await parent.status({ key: "flow" });
   assert.deepEqual([done, total, failures], [0, 2, ["parent"]]);

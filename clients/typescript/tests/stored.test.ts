@@ -79,9 +79,6 @@ for (const name of SHOPS as string[]) {
       notes.flatMap(({ key }) => (key.startsWith("setting/") ? key : [])),
       [`setting/keep_keys/${name}`],
     );
-    assert.deepEqual(
-      log.filter((line) => !line.includes("goes on without 1 of its children")),
-      [],
-    );
+    assert.deepEqual(log, []);
   });
 }

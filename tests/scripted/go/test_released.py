@@ -11,6 +11,7 @@ STORED = ROOT / "tests/released/go-0.6.0"
 # Each is an upgrade step in the changelog.
 REMOVED = [
     "ftqueue.Config has the field Defaults string",
+    "ftqueue/api.ChangeFlowRequest is comparable",
     "ftqueue/api.Policy has the field PrivateResults *bool",
 ]
 BEFORE = """package sample

@@ -194,11 +194,22 @@ export interface ListResultsRequest {
   job?: JobIdInput;
   after?: bigint | number;
   pageSize?: number;
+  join?: JoinInput;
 }
 
 export interface JobIdInput {
   queue?: string;
   id?: bigint | number;
+}
+
+export interface JoinInput {
+  missing?: bigint | number;
+  needed?: bigint | number;
+  lost?: bigint | number;
+  allowFailures?: boolean;
+  badBefore?: bigint | number;
+  skippedBefore?: bigint | number;
+  hasSiblings?: boolean;
 }
 
 export interface SendSignalRequest {
@@ -211,6 +222,7 @@ export interface SendSignalRequest {
   oneTimeName?: string;
   keyScope?: string;
   task?: string;
+  topics?: string[];
 }
 
 export interface ChangeFlowRequest {
@@ -221,6 +233,7 @@ export interface ChangeFlowRequest {
   pageToken?: string;
   keyScope?: string;
   task?: string;
+  topics?: string[];
 }
 
 export interface SetQueueRequest {
@@ -788,12 +801,21 @@ export interface ListResultsResponse {
   children?: Children;
   sequence: bigint;
   firstFailure?: Failure;
+  verdict?: Verdict;
 }
 
 export interface ChildResult {
   number: bigint;
   body: Uint8Array;
   bodyLost: boolean;
+}
+
+export interface Verdict {
+  bad: bigint;
+  skipped: bigint;
+  failed: bigint;
+  excused: bigint;
+  error: string;
 }
 
 export interface SendSignalResponse {

@@ -2,14 +2,15 @@
 
 import type { Caller } from "../client/client.js";
 import { CallError } from "../client/errors.js";
-import type { ChangeFlowRequest, LeftDead } from "../generated/api.js";
-import { pages } from "./pages.js";
+import type { ChangeFlowRequest, ChangeFlowResponse, LeftDead } from "../generated/api.js";
 
 /** Returns how many jobs have changed, with the descendants. */
 export async function changeFlow(client: Caller, request: ChangeFlowRequest): Promise<number> {
   let [changed, unreached] = [0, 0];
   const left = new Map<LeftDead["reason"], string>();
-  for await (const page of pages((pageToken) => client.call("ChangeFlow", { ...request, pageToken }))) {
+  for (let pageToken: string | undefined; pageToken !== ""; ) {
+    const page: ChangeFlowResponse = await client.call("ChangeFlow", { ...request, pageToken });
+    pageToken = page.nextPageToken;
     changed += Number(page.jobs + page.descendants);
     unreached += Number(page.unreached);
     for (const { reason, message } of page.leftDead) if (!left.has(reason)) left.set(reason, message);

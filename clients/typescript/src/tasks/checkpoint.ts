@@ -21,6 +21,8 @@ export interface Entry {
   ended?: boolean;
   through?: number;
   got?: number;
+  /** How many results had no body. */
+  lost?: number;
   bad?: number;
   skipped?: number;
   /** How many gaps the results have, also for skipped children. Any further gap is a lost result. */

@@ -1,21 +1,20 @@
 // Spawns, joins and folds, by docs/reference/task-convention.md.
 
-import type { ChildResult, Failure, SaveRequest } from "../generated/api.js";
-import { clamp } from "../time.js";
+import type { ChildResult, JoinInput, SaveRequest } from "../generated/api.js";
 import { type Entry, keep, kept, skippedAt, title } from "./checkpoint.js";
 import { Reject, storable, Wait } from "./endings.js";
 import { differingField, InputCheck, numbered } from "./inputs.js";
-import { cut, type JobOptions, LABEL, MAX_BYTES, MAX_SAVED, type Outgoing, Parcel } from "./items.js";
+import { type JobOptions, LABEL, MAX_BYTES, MAX_SAVED, type Outgoing, Parcel } from "./items.js";
 import { readObject } from "./json.js";
 import type { Log } from "./log.js";
 import type { Sender } from "./sender.js";
 import { prepared } from "./sending.js";
 import { type Revive, revived, unwrap } from "./values.js";
 
-// In bytes. With the counts before it, it fits into a job's last error.
-const ROOM_FOR_CHILD = 480;
 const NO_RESULT =
-  "a child that is acked plainly or skipped for its key has no result: use allowFailures, or spawn with results: false";
+  "that child was acked plainly, or skipped without a kept result: use allowFailures, or spawn with results: false";
+/** No result has a higher number. So a verdict after it needs no permission on the children's queues. */
+const AFTER_ALL = Number.MAX_SAFE_INTEGER;
 
 export type Inputs<A> = Iterable<A> | AsyncIterable<A>;
 
@@ -33,7 +32,7 @@ export interface JoinOptions {
   allowFailures?: boolean;
 }
 
-/** Results in order. Each `null` is a child that has failed, was acked plainly, or was skipped for its key. */
+/** Results in order. Each `null` is a child that has failed, was acked plainly, or was skipped without a kept result. */
 export type Joined<R> = (R | null)[] & { readonly failed: number; readonly skipped: number };
 
 export interface Source<A> extends Pick<SpawnOptions<A>, "window" | "results" | "siblings"> {
@@ -88,9 +87,9 @@ export class Children {
       if (isNew && this.#unjoined.some(({ revive }) => revive)) entry.revived = true;
       const values: unknown[] = new Array(needsResults ? this.#nextLabel - this.#joined.label : 0);
       let [missing, through] = [values.length, this.#joined.through];
-      // Results need a permission on their children's queues, but counts do not.
-      if (isNew && !values.length) await log.saver.count();
-      for await (const page of values.length ? log.saver.results(through) : []) {
+      const lists = values.length > 0;
+      entry.lost = undefined;
+      for await (const page of lists ? log.saver.results(through) : []) {
         const own = page.filter(({ number }) => number <= (entry.through ?? Infinity));
         for (const { index, value, siblings } of this.#covered(entry, own, this.#unjoined)) {
           values[index ?? values.length] = value;
@@ -100,7 +99,7 @@ export class Children {
         if (own.length < page.length) break;
       }
       if (isNew && needsResults) entry.through = through;
-      if (isNew) await this.#judge(entry, missing, allowFailures);
+      if (isNew) await this.#judge(entry, lists ? through : AFTER_ALL, { missing: Math.max(missing, 0), allowFailures });
       const { failed = 0, excused = 0 } = entry;
       const skipped = this.#newlySkipped(entry.skipped);
       if (missing > failed) log.mistake("results that an earlier run has joined are lost: see `ftqueue check-bodies`");
@@ -150,8 +149,9 @@ export class Children {
         }
       });
       if (entry.sent !== sent) throw new Wait({ wait: 0 });
-      // The counts cannot tell a skipped child from a skipped sibling, which is how a crawl avoids repeats.
-      if (failed === undefined) await this.#judge(entry, sent - (entry.got ?? 0), allowFailures, !source.siblings);
+      const missing = Math.max(sent - (entry.got ?? 0), 0);
+      const join = { missing, needed: allowFailures ? 0 : missing, allowFailures, hasSiblings: source.siblings };
+      if (failed === undefined) await this.#judge(entry, entry.through ?? 0, join);
       this.#pass(entry);
       return kept(entry) as T;
     });
@@ -223,6 +223,7 @@ export class Children {
     spawns: Spawned[],
   ): Generator<{ index?: number; value: unknown; siblings: number }> {
     for (const { body } of page) {
+      if (!body.length) entry.lost = (entry.lost ?? 0) + 1;
       const { child, value = null, typed, siblings = 0 } = readObject(body) ?? {};
       const [, digits, isSibling] = (typeof child === "string" && /^(\d+)(\+?)$/.exec(child)) || [];
       const label = Number(digits);
@@ -244,29 +245,17 @@ export class Children {
     return true;
   }
 
-  async #judge(entry: Entry, missing: number, allowFailures: boolean, needsAll = false): Promise<void> {
-    const { listed, firstFailure } = this.log.saver;
-    const { live, done, dead, removed, skipped } = listed;
-    if (live) throw new Wait({ wait: 0 });
-    const bad = dead + removed + skipped;
-    const newlyBad = Math.max(bad - this.#joined.bad, 0);
-    const failed = Math.max(missing, newlyBad);
-    const newlySkipped = Math.min(this.#newlySkipped(skipped), failed);
-    // Results are numbered from 1. So a gap is a plain ack only if more children are done than have returned one.
-    const ackedPlainly = clamp(done - (entry.through ?? 0), 0, failed - newlyBad);
-    const harmless = newlySkipped + ackedPlainly;
-    const excused = allowFailures || !needsAll ? harmless : 0;
-    if (failed > excused && !allowFailures) {
-      const counts = `${dead} dead, ${removed} removed, ${skipped} skipped, ${Math.max(missing - newlyBad, 0)} without a result`;
-      const ofGaps = harmless > excused ? `; ${NO_RESULT}` : "";
-      const cure = removed ? "; after a removal, retry from the start" : ofGaps;
-      const first = firstFailure ? `; first: ${tell(firstFailure)}` : "";
-      throw new Reject(`${failed - excused} of its children failed: ${counts}${cure}${first}`);
-    }
+  /** The cluster judges. This run has read the results through the number `after`. */
+  async #judge(entry: Entry, after: number, found: JoinInput): Promise<void> {
+    const { saver } = this.log;
+    const { live, dead, removed, skipped: now } = saver.children;
+    const join = { ...found, lost: entry.lost, badBefore: this.#joined.bad, skippedBefore: skippedAt(this.#joined, now) };
+    const isClean = after < AFTER_ALL && !(live || dead || removed || now || found.missing);
+    const verdict = isClean ? { bad: 0, skipped: 0, failed: 0, excused: 0, error: "" } : await saver.verdict(after, join);
+    if (!verdict) throw new Wait({ wait: 0 });
+    if (verdict.error) throw new Reject(verdict.error);
+    const [bad, skipped, failed, excused] = [verdict.bad, verdict.skipped, verdict.failed, verdict.excused].map(Number);
     await this.log.save(Object.assign(entry, { bad, skipped, failed, excused: excused || undefined }));
-    if (!newlySkipped) return;
-    const why = "which were skipped for their deduplication keys: the jobs that hold those keys may not have ended";
-    this.log.host.warn(`goes on without ${newlySkipped} of its children, ${why}`);
   }
 
   #newlySkipped(skipped = 0): number {
@@ -277,10 +266,4 @@ export class Children {
     this.#joined = { label: this.#nextLabel, through, bad, skipped };
     this.#unjoined = [];
   }
-}
-
-/** Of nested failures it keeps the innermost, which has the cause. */
-function tell({ task, id, error }: Failure): string {
-  const inner = error.lastIndexOf("; first: ");
-  return `task ${task || "(none)"}, job ${id}: ${cut(inner < 0 ? error : `…${error.slice(inner)}`, ROOM_FOR_CHILD)}`;
 }

@@ -1,6 +1,6 @@
 import type { Caller } from "../client/client.js";
 import { type CallError, is, isWorkerOutage } from "../client/errors.js";
-import type { ChildResult, Failure, Item, ListResultsResponse, ProgressInput, SaveRequest } from "../generated/api.js";
+import type { ChildResult, Item, JoinInput, ListResultsResponse, ProgressInput, SaveRequest, Verdict } from "../generated/api.js";
 import { MINUTE, sleep } from "../time.js";
 import { OTHER_CODE } from "./checkpoint.js";
 import { Misfit, nextOffer } from "./endings.js";
@@ -15,9 +15,6 @@ const PROGRESS_EVERY = 1000;
 export class Saver {
   /** From the latest response. */
   children;
-  /** From the latest page of results. A join judges by these, because newer counts would show results as missing. */
-  listed = counts();
-  firstFailure?: Failure;
   /** The latest progress of this run. */
   reported?: ProgressInput;
   #version: bigint;
@@ -88,23 +85,22 @@ export class Saver {
     }
   }
 
-  /** Updates `listed` without reading any result. */
-  async count(): Promise<void> {
-    await this.#list(Number.MAX_SAFE_INTEGER);
+  /** There is none if children are live again, or have given results after this number. */
+  async verdict(after: number, join: JoinInput): Promise<Verdict | undefined> {
+    return (await this.#list(after, join)).verdict;
   }
 
-  async #list(after: number): Promise<ListResultsResponse> {
+  async #list(after: number, join?: JoinInput): Promise<ListResultsResponse> {
     const { client, item } = this;
     const list = () =>
-      client.call("ListResults", { lease: item.lease, after, pageSize: 1000 }).catch((error) => {
+      client.call("ListResults", { lease: item.lease, after, pageSize: 1000, join }).catch((error) => {
         const { right, queue = item.queue } = Object(error.metadata);
         if (!is(error, "PERMISSION_DENIED") || (right === "work" && queue === item.queue)) throw error;
         // The results stay, so the flow goes on once an operator has granted the permission.
         throw new Misfit(error.message, { delay: nextOffer(item) ?? MINUTE, lead: OTHER_CODE });
       });
     const page = await this.untimed(this.#persist(list));
-    this.children = this.listed = counts(page.children);
-    this.firstFailure = page.firstFailure;
+    this.children = counts(page.children);
     return page;
   }
 

@@ -5,7 +5,7 @@ import type { CallOptions } from "../client/client.js";
 import { CallError } from "../client/errors.js";
 import { chosenName, sha256 } from "../client/names.js";
 import { checkOptions } from "../client/settings.js";
-import type { GetJobRequest, Item, NewItemInput, ScheduleInput } from "../generated/api.js";
+import type { Item, NewItemInput, ScheduleInput } from "../generated/api.js";
 import { type Duration, LONGEST_DELAY, millis, millisLeft } from "../time.js";
 import { asBatch } from "./batch.js";
 import { changeFlow } from "./change.js";
@@ -30,7 +30,6 @@ import type { Sender } from "./sender.js";
 import { prepared, refuseMistakes, store } from "./sending.js";
 import { asSignal, bodyOf, type Signal, type WaitOptions } from "./signal.js";
 import { stripped } from "./strip.js";
-import { inScopes, matches, Subscriber } from "./subscriber.js";
 import { type Revive, revived } from "./values.js";
 
 /** Runs one attempt. If it returns, the job is done. If it throws, the job gets another attempt. */
@@ -238,16 +237,14 @@ export class Task<A extends object, R = void> {
     job: bigint | string | null | { key: string },
     options: {
       queue?: string;
-      /** @deprecated It has no effect: children end with their parent. */
+      /** False is refused, because children always end with their parent. */
       children?: boolean;
     } = {},
   ): Promise<number> {
     checkOptions(options, ["queue", "children"]);
-    const targets = await this.#targets(options.queue ?? this.queue, job, (subscriber, key) => subscriber.toChange(key));
-    const counts = await inScopes(targets, (it) => changeFlow(this.#app.client, { ...it, action: "ACTION_CANCEL" }), {
-      all: true,
-    });
-    return counts.reduce((sum, count) => sum + count);
+    if (options.children === false)
+      throw new TypeError("children end with their parent: send work that must outlast a job as a follow-up");
+    return changeFlow(this.#app.client, { ...this.#wanted(options.queue ?? this.queue, job), action: "ACTION_CANCEL" });
   }
 
   /**
@@ -264,8 +261,7 @@ export class Task<A extends object, R = void> {
     const { queue = this.queue, resume, fromStart } = options;
     if (resume && fromStart) throw new TypeError("a retry takes either resume or fromStart");
     const action = fromStart ? "ACTION_RESTART" : resume ? "ACTION_RESUME" : "ACTION_RETRY";
-    const targets = await this.#targets(queue, job, (subscriber, key) => subscriber.toRetry(key));
-    return (await inScopes(targets, (it) => changeFlow(this.#app.client, { ...it, action })))[0];
+    return changeFlow(this.#app.client, { ...this.#wanted(queue, job), action });
   }
 
   /**
@@ -285,9 +281,7 @@ export class Task<A extends object, R = void> {
     const typed = asSignal(signal);
     const oneTimeName = Buffer.byteLength(idempotencyKey) > 64 ? sha256(idempotencyKey) : idempotencyKey;
     const fields = { name: typed.name, body: bodyOf(typed, value), oneTimeName };
-    const look = (it: Subscriber, key: string) => (options.idempotencyKey ? it.toRepeat(key) : it.toChange(key));
-    const targets = await this.#targets(queue, job, look, limits.signal);
-    return (await inScopes(targets, (it) => this.#app.client.call("SendSignal", { ...it, ...fields }, limits)))[0].endedWait;
+    return (await this.#app.client.call("SendSignal", { ...this.#wanted(queue, job), ...fields }, limits)).endedWait;
   }
 
   /** @internal */
@@ -308,7 +302,7 @@ export class Task<A extends object, R = void> {
 
   /** @internal */
   handles(topic: string): boolean {
-    return (this.options.topics ?? []).some((pattern) => matches(pattern, topic));
+    return (this.options.topics ?? []).some((it) => (it.endsWith("*") ? topic.startsWith(it.slice(0, -1)) : topic === it));
   }
 
   /** @internal */
@@ -323,21 +317,7 @@ export class Task<A extends object, R = void> {
     return { keepKey: millis(keepKeys ?? 0) || undefined, keyWindow: millis(keyWindow ?? 0) || undefined };
   }
 
-  /** One for each scope in which the job can be. */
-  async #targets(
-    queue: string,
-    job: JobRef,
-    look: (subscriber: Subscriber, key: string) => Promise<(string | undefined)[]>,
-    signal?: AbortSignal,
-  ): Promise<(Target & { task?: string })[]> {
-    const [target, { topics }] = [targetOf(queue, job, this.#scope), this.options];
-    if (!target.key) return [{ ...target, task: this.name }];
-    if (!topics?.length) return [target];
-    const scopes = await look(new Subscriber(this.#app.client, queue, this.name, this.#scope, topics, signal), target.key);
-    return scopes.map((keyScope) => ({ ...target, keyScope }));
-  }
-
-  #wanted(queue: string, job: JobRef): GetJobRequest {
+  #wanted(queue: string, job: JobRef): Target & { task: string; topics: string[] } {
     return { ...targetOf(queue, job, this.#scope), task: this.name, topics: [...(this.options.topics ?? [])] };
   }
 

@@ -28,7 +28,12 @@ function post(address: string, { path, body }: Order): Promise<{ status: number;
   const headers = { "content-type": "application/json", "connect-protocol-version": "1" };
   return new Promise((resolve, reject) => {
     const call = request(`http://${address}${path}`, { method: "POST", headers, agent }, (response) => {
-      text(response).then((body) => resolve({ status: response.statusCode ?? 0, body }), reject);
+      const { socket, statusCode: status = 0 } = response;
+      text(response).then((body) => {
+        // The server refuses a long request before it has read all of it, and then closes. The next call must not meet that.
+        if (status !== 200) socket.destroy();
+        resolve({ status, body });
+      }, reject);
     });
     call.on("error", reject).end(body);
   });

@@ -8,6 +8,7 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, cast
 
+from .._plain import pb
 from .._plain.steps import Steps
 from .._tasks.arguments import ReturnCodec
 from .._tasks.hooks import Send, around_send
@@ -16,7 +17,7 @@ from .._tasks.misfit import LONGEST_OFFER, next_offer
 from .._tasks.stubs import has_code
 from .._tasks.task import Task
 from ..errors import Denied
-from ..values import ChildResult, Failure, NewItem, ResultPage
+from ..values import Children, ChildResult, NewItem, ResultPage
 from .checkpoint import Entry, Mismatch, UnfitResult, keep, title, unpack
 from .inputs import Child, Input, counted
 from .protocols import NewChild, Spawnable, Spawned
@@ -27,13 +28,7 @@ log = logging.getLogger("ftqueue")
 _WINDOW = 10_000
 # No result has a higher number. A page after it has only the counts of the children, and needs no further permission.
 _PAST_ALL = 1 << 62
-_OF_A_PARENT = re.compile(r"[0-9]+ of its children failed")
 _LABELS = re.compile(r"([0-9]{1,19})(\+?)")
-
-_SKIPPED = (
-    "%r goes on without %d of its children, which were skipped for their deduplication keys: "
-    "the jobs that hold those keys may not have ended"
-)
 
 
 class ChildrenFailed(FlowError, Reject):
@@ -97,7 +92,8 @@ class Parent(Waiter):
                 if is_read and any(self._promises_result(first) for first, _ in self._tasks if first in labels):
                     missing_siblings = len(found) - got
                     gaps += max(missing_siblings - self._newly_skipped(page.children.skipped), 0)
-                yield from self._judge(entry, page, len(labels) - got, max(gaps, lost), allow_failures)
+                join = pb.Join(missing=max(len(labels) - got, 0), needed=gaps, lost=lost, allow_failures=allow_failures)
+                yield from self._judge(entry, page.children, through if lists else _PAST_ALL, join)
             if len(labels) - got > entry["failed"]:
                 raise FlowError("results that an earlier run has joined are lost: see `ftqueue check-bodies`")
             self._needs_results |= bool(labels)
@@ -135,12 +131,11 @@ class Parent(Waiter):
             if entry["sent"] > sent:
                 yield from self._wait(Ending(wait=0))
             if last:
-                missing = sent - entry["got"]
-                # The counts cannot tell a skipped child from a skipped sibling, which is how a crawl avoids repeats.
-                repeats = self._newly_skipped(last.children.skipped) if options.get("siblings") else 0
-                has_gaps = missing > repeats and self._promises_result(self._labels.start)
-                gaps = missing - repeats if has_gaps else entry.get("lost", 0)
-                yield from self._judge(entry, last, missing, gaps, allow_failures)
+                missing = max(sent - entry["got"], 0)
+                needed = missing if missing and self._promises_result(self._labels.start) else 0
+                join = pb.Join(missing=missing, needed=needed, lost=entry.get("lost", 0), allow_failures=allow_failures)
+                join.has_siblings = options.get("siblings", False)
+                yield from self._judge(entry, last.children, entry["through"], join)
             self._joined(entry)
             return self._value(codec, entry)
 
@@ -273,37 +268,22 @@ class Parent(Waiter):
             # Otherwise a child that dies again, beside one that succeeds, could bring the old verdict back.
             yield from self._save(entry)
 
-    def _judge(self, entry: Entry, last: ResultPage, missing: int, gaps: int, allow_failures: bool) -> Steps[None]:
-        """`gaps` counts the missing results that the function relies on. It can do without the others."""
-        counts = last.children
-        if counts.live:
+    def _judge(self, entry: Entry, counts: Children, after: int, join: pb.Join) -> Steps[None]:
+        """The cluster judges. This run has read the results through the number `after`, and then got these counts."""
+        join.bad_before = self._previous["bad"]
+        join.skipped_before = counts.skipped - self._newly_skipped(counts.skipped)
+        verdict: pb.Verdict | None = pb.Verdict()
+        if counts.live or counts.failed or join.missing:
+            verdict = yield from self._judged(self.saver.verdict(after, join))
+        if verdict is None:
             yield from self._wait(Ending(wait=0))
-        ended_badly = counts.failed - self._previous["bad"]
-        verdict = {"bad": counts.failed, "skipped": counts.skipped, "failed": max(missing, ended_badly, 0)}
-        skipped = min(self._newly_skipped(counts.skipped), verdict["failed"])
-        # A child that was acked without a result has succeeded.
-        acked = max(missing - max(ended_badly, 0), 0)
-        excused = min(skipped + acked, max(verdict["failed"] - gaps, 0))
-        excused = max(excused, skipped) if allow_failures else excused
-        if excused:
-            verdict["excused"] = excused
-        if (failed := _failures(verdict)) and not allow_failures:
-            why = f"{counts.dead} dead, {counts.removed} removed, {counts.skipped} skipped because of their keys"
-            if acked and gaps:
-                why += f"; {missing} without a result. If their workers only ack, let the task's annotation"
-                why += " admit None, or spawn with results=False"
-            if counts.removed:
-                why += "; after a removal, retry from the start"
-            elif skipped > excused:
-                why += "; a skipped child has no result: use allow_failures, or spawn with results=False"
-                why += ". If it ran for an earlier send, purge this job, `ftqueue key --free` each child that this job"
-                why += " ran, and retry that send: those run again"
-                why += ". To repeat all work, free the keys of all children, and retry from the start"
-            raise ChildrenFailed(f"{failed} of its children failed: {why}{_first(last.first_failure)}")
-        entry.update(verdict)
-        yield from self._save(entry)
-        if passed_over := min(excused, skipped):
-            log.warning(_SKIPPED, self._job, passed_over)
+        elif verdict.error:
+            raise ChildrenFailed(verdict.error)
+        else:
+            entry.update(bad=verdict.bad, skipped=verdict.skipped, failed=verdict.failed)
+            if verdict.excused:
+                entry["excused"] = verdict.excused
+            yield from self._save(entry)
 
     def _newly_skipped(self, skipped: int) -> int:
         before = self._previous["skipped"] if "skipped" in self._previous else min(skipped, self._previous["bad"])
@@ -344,15 +324,3 @@ def _failures(entry: Entry) -> int:
 def _lost(results: Iterable[ChildResult]) -> int:
     """How many have no body, because it is damaged at all replicas. That must not pass for a plain ack."""
     return sum(not result.body for result in results)
-
-
-def _first(failure: Failure | None) -> str:
-    """The cluster keeps 1,000 bytes of an error. The first cause is at the start of a leaf's, and at the end of a parent's."""
-    if not failure:
-        return ""
-    error = failure.error.encode()
-    if not _OF_A_PARENT.match(failure.error):
-        error = error[:450]
-    elif len(error) > 650:
-        error = error[:45] + b" ... " + error[-600:]
-    return f"; first {failure.task or 'job':.100} {failure.id}: {error.decode(errors='ignore')}"

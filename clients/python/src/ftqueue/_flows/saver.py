@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Iterable
 from typing import Any, TypeVar
 
-from .._plain import failure, flows
+from .._plain import failure, flows, pb
 from .._plain.session import Session
 from .._plain.steps import Steps, Wait, run
 from ..errors import Denied, Error, Full, LeaseLost
@@ -91,6 +91,9 @@ class Saver:
             raise page
         self.children = page.children
         return page
+
+    def verdict(self, after: int, join: pb.Join) -> Steps[pb.Verdict | None]:
+        return self._persist(lambda: flows.verdict(self._session, self._item, after, join), 0)
 
     def report(self, progress: Progress) -> None:
         """Never blocks on the cluster."""

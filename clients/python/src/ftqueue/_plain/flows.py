@@ -83,6 +83,13 @@ def list_results(session: Session, of: Item | int | JobId, *, after: int = 0, li
     return ResultPage(results=results, more=page.more, children=convert.children(page.children), first_failure=first)
 
 
+def verdict(session: Session, item: Item, after: int, join: pb.Join) -> Steps[pb.Verdict | None]:
+    """None if children are live again, or have given results after this number."""
+    request = pb.ListResultsRequest(lease=item.lease, after=after, page_size=1, join=join)
+    page = yield from session.call("ListResults", request)
+    return page.verdict if page.HasField("verdict") else None
+
+
 def find_children(
     session: Session, queue: str, id: int, *, state: State | None = None, limit: int = 100
 ) -> Steps[list[Item]]:
@@ -126,11 +133,18 @@ def send_signal(
         Full: The job has 32 signals, or 32 KiB, that it has not read.
         Error: With the reason `JOB_DEAD`, if the job is dead and no plain retry would take it.
     """
+    data = body.encode() if isinstance(body, str) else body
+    return (yield from signal(session, queue, which(id, key, key_scope, task), name, data, request_id))
+
+
+def signal(
+    session: Session, queue: str, job: dict[str, Any], name: str, body: bytes, request_id: str | None
+) -> Steps[bool]:
+    """`job` is from `which`, as in the next functions."""
     if request_id == "":
         raise ValueError("request_id cannot be empty")
-    data, once = body.encode() if isinstance(body, str) else body, request_id or secrets.token_hex(16)
-    job = which(id, key, key_scope, task)
-    request = pb.SendSignalRequest(queue=queue, name=name, body=data, one_time_name=once, **job)
+    once = request_id or secrets.token_hex(16)
+    request = pb.SendSignalRequest(queue=queue, name=name, body=body, one_time_name=once, **job)
     return bool((yield from session.call("SendSignal", request)).ended_wait)
 
 
@@ -145,8 +159,11 @@ def cancel_flow(
     Raises:
         NotFound: There is no such job.
     """
-    request = pb.ChangeFlowRequest(queue=queue, action="ACTION_CANCEL", **which(id, key, key_scope, task))
-    return (yield from _change(session, request))[0]
+    return (yield from cancel(session, queue, which(id, key, key_scope, task)))
+
+
+def cancel(session: Session, queue: str, job: dict[str, Any]) -> Steps[int]:
+    return (yield from _change(session, pb.ChangeFlowRequest(queue=queue, action="ACTION_CANCEL", **job)))[0]
 
 
 def retry_flow(
@@ -170,7 +187,7 @@ def retry_flow(
         key: Without an id, the newest job with this key. With `key_scope`, jobs of other scopes are left out.
         task: With an id, a job of another task is not found.
         from_start: For a dead job: drops its descendants, saved steps, results and signals, so that all runs again.
-        resume: Keeps them, whatever its handlers have undone.
+        resume: Keeps them where `undoes` cannot decide.
 
     Raises:
         NotFound: There is no such job.
@@ -184,7 +201,7 @@ def retry_flow(
 def retry(
     session: Session, queue: str, job: dict[str, Any], from_start: bool, resume: bool
 ) -> Steps[tuple[int, list[pb.LeftDead]]]:
-    """How many jobs were retried, and why others were not. `job` is from `which`."""
+    """How many jobs were retried, and why others were not."""
     mode = convert.retry_mode(from_start, resume)
     action = mode.replace("RETRY_MODE_", "ACTION_") if mode else "ACTION_RETRY"
     return _change(session, pb.ChangeFlowRequest(queue=queue, action=action, **job))

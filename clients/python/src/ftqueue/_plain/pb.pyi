@@ -1073,33 +1073,69 @@ class SaveResponse(_message.Message):
     def __init__(self, children: _Optional[_Union[Children, _Mapping]] = ..., sequence: _Optional[int] = ..., duplicate: _Optional[bool] = ..., waits: _Optional[bool] = ...) -> None: ...
 
 class ListResultsRequest(_message.Message):
-    __slots__ = ("lease", "job", "after", "page_size")
+    __slots__ = ("lease", "job", "after", "page_size", "join")
     LEASE_FIELD_NUMBER: _ClassVar[int]
     JOB_FIELD_NUMBER: _ClassVar[int]
     AFTER_FIELD_NUMBER: _ClassVar[int]
     PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
+    JOIN_FIELD_NUMBER: _ClassVar[int]
     lease: int
     job: JobId
     after: int
     page_size: int
-    def __init__(self, lease: _Optional[int] = ..., job: _Optional[_Union[JobId, _Mapping]] = ..., after: _Optional[int] = ..., page_size: _Optional[int] = ...) -> None: ...
+    join: Join
+    def __init__(self, lease: _Optional[int] = ..., job: _Optional[_Union[JobId, _Mapping]] = ..., after: _Optional[int] = ..., page_size: _Optional[int] = ..., join: _Optional[_Union[Join, _Mapping]] = ...) -> None: ...
+
+class Join(_message.Message):
+    __slots__ = ("missing", "needed", "lost", "allow_failures", "bad_before", "skipped_before", "has_siblings")
+    MISSING_FIELD_NUMBER: _ClassVar[int]
+    NEEDED_FIELD_NUMBER: _ClassVar[int]
+    LOST_FIELD_NUMBER: _ClassVar[int]
+    ALLOW_FAILURES_FIELD_NUMBER: _ClassVar[int]
+    BAD_BEFORE_FIELD_NUMBER: _ClassVar[int]
+    SKIPPED_BEFORE_FIELD_NUMBER: _ClassVar[int]
+    HAS_SIBLINGS_FIELD_NUMBER: _ClassVar[int]
+    missing: int
+    needed: int
+    lost: int
+    allow_failures: bool
+    bad_before: int
+    skipped_before: int
+    has_siblings: bool
+    def __init__(self, missing: _Optional[int] = ..., needed: _Optional[int] = ..., lost: _Optional[int] = ..., allow_failures: _Optional[bool] = ..., bad_before: _Optional[int] = ..., skipped_before: _Optional[int] = ..., has_siblings: _Optional[bool] = ...) -> None: ...
+
+class Verdict(_message.Message):
+    __slots__ = ("bad", "skipped", "failed", "excused", "error")
+    BAD_FIELD_NUMBER: _ClassVar[int]
+    SKIPPED_FIELD_NUMBER: _ClassVar[int]
+    FAILED_FIELD_NUMBER: _ClassVar[int]
+    EXCUSED_FIELD_NUMBER: _ClassVar[int]
+    ERROR_FIELD_NUMBER: _ClassVar[int]
+    bad: int
+    skipped: int
+    failed: int
+    excused: int
+    error: str
+    def __init__(self, bad: _Optional[int] = ..., skipped: _Optional[int] = ..., failed: _Optional[int] = ..., excused: _Optional[int] = ..., error: _Optional[str] = ...) -> None: ...
 
 class ListResultsResponse(_message.Message):
-    __slots__ = ("results", "more", "children", "sequence", "first_failure")
+    __slots__ = ("results", "more", "children", "sequence", "first_failure", "verdict")
     RESULTS_FIELD_NUMBER: _ClassVar[int]
     MORE_FIELD_NUMBER: _ClassVar[int]
     CHILDREN_FIELD_NUMBER: _ClassVar[int]
     SEQUENCE_FIELD_NUMBER: _ClassVar[int]
     FIRST_FAILURE_FIELD_NUMBER: _ClassVar[int]
+    VERDICT_FIELD_NUMBER: _ClassVar[int]
     results: _containers.RepeatedCompositeFieldContainer[ChildResult]
     more: bool
     children: Children
     sequence: int
     first_failure: Failure
-    def __init__(self, results: _Optional[_Iterable[_Union[ChildResult, _Mapping]]] = ..., more: _Optional[bool] = ..., children: _Optional[_Union[Children, _Mapping]] = ..., sequence: _Optional[int] = ..., first_failure: _Optional[_Union[Failure, _Mapping]] = ...) -> None: ...
+    verdict: Verdict
+    def __init__(self, results: _Optional[_Iterable[_Union[ChildResult, _Mapping]]] = ..., more: _Optional[bool] = ..., children: _Optional[_Union[Children, _Mapping]] = ..., sequence: _Optional[int] = ..., first_failure: _Optional[_Union[Failure, _Mapping]] = ..., verdict: _Optional[_Union[Verdict, _Mapping]] = ...) -> None: ...
 
 class SendSignalRequest(_message.Message):
-    __slots__ = ("queue", "id", "key", "name", "body", "text", "one_time_name", "key_scope", "task")
+    __slots__ = ("queue", "id", "key", "name", "body", "text", "one_time_name", "key_scope", "task", "topics")
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
@@ -1109,6 +1145,7 @@ class SendSignalRequest(_message.Message):
     ONE_TIME_NAME_FIELD_NUMBER: _ClassVar[int]
     KEY_SCOPE_FIELD_NUMBER: _ClassVar[int]
     TASK_FIELD_NUMBER: _ClassVar[int]
+    TOPICS_FIELD_NUMBER: _ClassVar[int]
     queue: str
     id: int
     key: str
@@ -1118,7 +1155,8 @@ class SendSignalRequest(_message.Message):
     one_time_name: str
     key_scope: str
     task: str
-    def __init__(self, queue: _Optional[str] = ..., id: _Optional[int] = ..., key: _Optional[str] = ..., name: _Optional[str] = ..., body: _Optional[bytes] = ..., text: _Optional[str] = ..., one_time_name: _Optional[str] = ..., key_scope: _Optional[str] = ..., task: _Optional[str] = ...) -> None: ...
+    topics: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, queue: _Optional[str] = ..., id: _Optional[int] = ..., key: _Optional[str] = ..., name: _Optional[str] = ..., body: _Optional[bytes] = ..., text: _Optional[str] = ..., one_time_name: _Optional[str] = ..., key_scope: _Optional[str] = ..., task: _Optional[str] = ..., topics: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class SendSignalResponse(_message.Message):
     __slots__ = ("id", "ended_wait", "sequence", "duplicate")
@@ -1133,7 +1171,7 @@ class SendSignalResponse(_message.Message):
     def __init__(self, id: _Optional[int] = ..., ended_wait: _Optional[bool] = ..., sequence: _Optional[int] = ..., duplicate: _Optional[bool] = ...) -> None: ...
 
 class ChangeFlowRequest(_message.Message):
-    __slots__ = ("queue", "id", "key", "action", "page_token", "key_scope", "task")
+    __slots__ = ("queue", "id", "key", "action", "page_token", "key_scope", "task", "topics")
     class Action(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         ACTION_UNSPECIFIED: _ClassVar[ChangeFlowRequest.Action]
@@ -1153,6 +1191,7 @@ class ChangeFlowRequest(_message.Message):
     PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     KEY_SCOPE_FIELD_NUMBER: _ClassVar[int]
     TASK_FIELD_NUMBER: _ClassVar[int]
+    TOPICS_FIELD_NUMBER: _ClassVar[int]
     queue: str
     id: int
     key: str
@@ -1160,7 +1199,8 @@ class ChangeFlowRequest(_message.Message):
     page_token: str
     key_scope: str
     task: str
-    def __init__(self, queue: _Optional[str] = ..., id: _Optional[int] = ..., key: _Optional[str] = ..., action: _Optional[_Union[ChangeFlowRequest.Action, str]] = ..., page_token: _Optional[str] = ..., key_scope: _Optional[str] = ..., task: _Optional[str] = ...) -> None: ...
+    topics: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, queue: _Optional[str] = ..., id: _Optional[int] = ..., key: _Optional[str] = ..., action: _Optional[_Union[ChangeFlowRequest.Action, str]] = ..., page_token: _Optional[str] = ..., key_scope: _Optional[str] = ..., task: _Optional[str] = ..., topics: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ChangeFlowResponse(_message.Message):
     __slots__ = ("jobs", "descendants", "unreached", "gone", "next_page_token", "sequence", "skipped", "left_dead")

@@ -44,7 +44,6 @@ from .job import Job
 from .lifespan import Lifespan
 from .options import Mistake, WrongType, check_due, check_for_events, check_names, check_plain, check_types, kept_keys
 from .signature import Binder, check_ran, signature_without_job
-from .subscriber import Subscriber, in_first
 
 log = logging.getLogger("ftqueue")
 P = ParamSpec("P")
@@ -268,7 +267,7 @@ class Task(Generic[P]):
         That is 0 if this task has no such job. A job that has failed becomes cancelled too, also as a dead letter.
 
         Args:
-            with_children: It has no effect: children always end with their parent.
+            with_children: False is refused, because children always end with their parent.
         """
         return run(self._cancel(id, key, with_children))
 
@@ -361,12 +360,8 @@ class Task(Generic[P]):
         """That of the keys of its sends."""
         return str(self._options.get("key_scope") or limits.shortened(self.name))
 
-    @property
-    def _subscriber(self) -> Subscriber | None:
-        """None if one scope covers all its jobs."""
-        if not self.topics:
-            return None
-        return Subscriber(self._app.client._session, self.queue, self.name, self._scope, self.topics)
+    def _which(self, id: int | None, key: str | None) -> dict[str, Any]:
+        return flows.which(id, self._stored(key), self._scope, self.name) | {"topics": self.topics}
 
     def _wanted(self, id: int | None, key: str | None) -> pb.GetJobRequest:
         return pb.GetJobRequest(
@@ -385,19 +380,9 @@ class Task(Generic[P]):
         flows.which(id or None, key)
         return status_of((yield from look_up(self._app.client._session, self._wanted(id, key))))
 
-    def _scopes(
-        self, id: int | None, key: str | None, look: Callable[[Subscriber, str], Steps[list[str]]]
-    ) -> Steps[list[str]]:
-        if id is None and key and (subscriber := self._subscriber):
-            return (yield from look(subscriber, key))
-        return [self._scope]
-
     def _retry(self, id: int | None, key: str | None, from_start: bool, resume: bool) -> Steps[int]:
-        session, key = self._app.client._session, self._stored(key)
-        retried, left = yield from in_first(
-            (yield from self._scopes(id, key, Subscriber.to_retry)),
-            lambda scope: flows.retry(session, self.queue, flows.which(id, key, scope, self.name), from_start, resume),
-        )
+        session = self._app.client._session
+        retried, left = yield from flows.retry(session, self.queue, self._which(id, key), from_start, resume)
         if left:
             for_key = any(it.reason in (it.REASON_KEY_USED, it.REASON_OUTDATED) for it in left)
             raise Error(
@@ -409,34 +394,22 @@ class Task(Generic[P]):
         return retried
 
     def _signal(self, job: int | str | None, name: str, value: object, request_id: str | None) -> Steps[bool]:
-        id, key = (None, self._stored(job)) if isinstance(job, str) else (job, None)
+        which = self._which(None, job) if isinstance(job, str) else self._which(job, None)
         body = to_text(write(value)[0]).encode(errors="backslashreplace")
-        send = partial(
-            flows.send_signal, self._app.client._session, self.queue, id, name, body, key=key, task=self.name
-        )
-        look = Subscriber.to_repeat if request_id else Subscriber.to_change
-
-        def deliver() -> Steps[bool]:
-            scopes = yield from self._scopes(id, key, look)
-            return (yield from in_first(scopes, lambda scope: send(key_scope=scope, request_id=request_id)))
-
+        deliver = partial(flows.signal, self._app.client._session, self.queue, which, name, body, request_id)
         if not transaction.is_open():
             return (yield from deliver())
-        flows.which(id, key)
         transaction.check_signal(name, body, request_id)
         transaction.at_commit(lambda: run(deliver()))
         return False
 
     def _cancel(self, id: int | None, key: str | None, with_children: bool) -> Steps[int]:
         if not with_children:
-            self._warn("%s.cancel ignores with_children=False: children always end with their parent", self.name)
-        session, key, cancelled = self._app.client._session, self._stored(key), 0
-        for scope in (yield from self._scopes(id, key, Subscriber.to_change)):
-            with contextlib.suppress(NotFound):
-                cancelled += yield from flows.cancel_flow(
-                    session, self.queue, id, key=key, key_scope=scope, task=self.name
-                )
-        return cancelled
+            raise ValueError("children end with their parent: send work that must outlast a job as a follow-up")
+        try:
+            return (yield from flows.cancel(self._app.client._session, self.queue, self._which(id, key)))
+        except NotFound:
+            return 0
 
     def _send(self, items: list[NewItem]) -> list[int | None]:
         return self._push_at_commit(items) if transaction.is_open() else self._push(items)
