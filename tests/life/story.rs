@@ -77,6 +77,7 @@ paths! {
     SendSkipped,
     SendSkippedByKeptKey,
     ChildSkipped,
+    ChildFailsForKey,
     FiringSkipped,
     OtherCodeGivesUp,
     RetryWaits,

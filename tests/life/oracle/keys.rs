@@ -68,11 +68,19 @@ impl Oracle<'_> {
             }
             Origin::Child { .. } | Origin::Orphan => {
                 Path::ChildSkipped.reach();
-                is_kept
+                self.is_done_by_another(job) || is_kept && !self.jobs[job].is_judged
             }
         };
         let origin = if self.jobs[job].origin == Origin::Firing { "firing" } else { "send" };
         require!(self, job, Keys, has_stand_in || is_old, "the {origin} of job {job} is lost");
+    }
+
+    /// Whether a child need not run. Its parent must not go on while another flow is still at that work.
+    pub(super) fn is_done_by_another(&self, child: usize) -> bool {
+        let others = self.with_key_of(child).map(|it| &self.jobs[it]);
+        let is_joined = |it: &Job| it.parent() == self.jobs[child].parent();
+        let mut keepers = others.filter(|it| self.keeps_key(it));
+        keepers.any(|it| it.stage != Stage::Listed || is_joined(it))
     }
 
     /// Whether the application has asked that this job's key skips others now.

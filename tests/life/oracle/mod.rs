@@ -142,6 +142,8 @@ struct Job {
     returns: u32,
     /// How often its ancestors had when it was started.
     returns_above: u32,
+    /// Whether a worker has had it, if only to give it back.
+    was_delivered: bool,
     /// Whether a worker has begun it, and whether one has since it last returned.
     has_begun: bool,
     has_run: bool,
@@ -152,6 +154,8 @@ struct Job {
     /// Those of its present run.
     children: Vec<usize>,
     is_purged: bool,
+    /// Whether a listing has shown its retry in progress. A cancel does not bring back the children that this has removed.
+    has_begun_retry: bool,
     /// Whether the operator has cancelled it since it last returned.
     is_cancelled: bool,
     /// The flow of its key that ran after it.
@@ -260,11 +264,13 @@ impl<'a> Oracle<'a> {
             death: None,
             returns: 0,
             returns_above,
+            was_delivered: false,
             has_begun: false,
             has_run: false,
             saved: 0,
             has_just_spawned: false,
             children: Vec::new(),
+            has_begun_retry: false,
             is_purged: false,
             is_cancelled: false,
             overtaken_by: None,

@@ -30,8 +30,12 @@ pub(super) fn has_failed(item: &Item) -> bool {
     !has_expired(item) && !error_of(item).starts_with("cancelled")
 }
 
+fn is_returning(item: &Item) -> bool {
+    error_of(item) == "its retry is in progress"
+}
+
 fn waits_for_other_job(item: &Item) -> bool {
-    item.state == State::Delayed && error_of(item).starts_with("waits ")
+    item.state == State::Delayed && (error_of(item).starts_with("waits ") || is_returning(item))
 }
 
 /// Tells what a listing shows of something, if that is new.
@@ -102,6 +106,8 @@ impl Oracle<'_> {
         let (has_failed, has_expired) = (has_failed(&item), has_expired(&item));
         Path::RetryWaitsAndStaysDead.reach_if(is_dead && job.awaits_retry() && !job.is_cancelled);
         Path::OtherCodeGivesUp.reach_if(is_dead && has_failed && error_of(&item).contains(NO_CODE));
+        job.was_delivered |= item.state == State::Leased;
+        job.has_begun_retry |= is_returning(&item);
         (job.stage, job.item) = (Stage::Listed, Some(item));
         match &mut job.death {
             None if is_dead => self.see_death(number, has_failed, has_expired),
@@ -110,7 +116,9 @@ impl Oracle<'_> {
             Some(_) if waits => Path::RetryWaits.reach(),
             Some(_) => {
                 // Its ancestors still show as waiting until their last child has returned.
-                let waiting = self.ancestors(number).filter(|it| self.jobs[*it].awaits_retry());
+                let dead = self.ancestors(number).take_while(|it| !self.jobs[*it].is_live());
+                let waiting =
+                    dead.filter(|it| self.jobs[*it].item.as_ref().is_some_and(is_returning));
                 Vec::from_iter(waiting).into_iter().rev().for_each(|it| self.see_return(it));
                 self.see_return(number);
             }
@@ -125,6 +133,8 @@ impl Oracle<'_> {
         let is_owed = job.has_run || (is_by_ttl || job.is_cancelled) && !is_with_ancestor;
         let is_owed_handler =
             is_owed && !job.is_purged && self.task_of(number).handling != Handling::None;
+        let is_for_key = job.item.as_ref().is_some_and(|it| error_of(it).contains("has its key"));
+        Path::ChildFailsForKey.reach_if(is_for_key);
         let is_by_server = !is_failure && !job.is_cancelled && !job.is_purged;
         Path::Expired.reach_if(is_by_ttl);
         Path::Aged.reach_if(is_by_server && job.has_run && self.is_aged(number));
@@ -177,8 +187,13 @@ impl Oracle<'_> {
             || self.line(number).any(|it| self.is_aged(it) || self.is_replaced(it))
             || self.line(number).any(|it| self.is_kept_long_enough(it))
             || self.starts_again_above(number)
+            || !job.takes_turns() && job.death.is_some() && self.is_done_by_another(number)
             || !job.is_judged && job.origin == Origin::Firing && !job.has_begun;
         require!(self, number, Progress, has_reason, "job {number} is lost");
+        // The operator has asked for this cancelled child, and a new start above it sends another in its place.
+        if job.awaits_retry() && self.starts_again_above(number) {
+            self.books.allow(&job.place);
+        }
         if job.death.is_none() {
             let is_owed_handler =
                 job.has_run && !job.is_purged && self.task_of(number).handling != Handling::None;
@@ -191,7 +206,9 @@ impl Oracle<'_> {
     fn starts_again_above(&self, number: usize) -> bool {
         let job = &self.jobs[number];
         job.parent().is_some_and(|parent| self.returns_of(parent) > job.returns_above)
-            || self.ancestors(number).any(|it| self.jobs[it].awaits_retry())
+            || self
+                .ancestors(number)
+                .any(|it| self.jobs[it].awaits_retry() || self.jobs[it].has_begun_retry)
     }
 
     fn is_aged(&self, job: usize) -> bool {
@@ -227,7 +244,9 @@ impl Oracle<'_> {
                     && self.now + 1 >= handler.stored_at + u64::from(QUEUE_AGE);
                 // Its last attempt has failed, and a retry that waited for that has dropped it.
                 let is_dropped = handler.item.as_ref().is_some_and(|it| it.state == State::Leased)
-                    && (handler.returns != self.jobs[job].returns || self.starts_again_above(job));
+                    && (handler.returns != self.jobs[job].returns
+                        || self.jobs[job].item.as_ref().is_some_and(is_returning)
+                        || self.starts_again_above(job));
                 let has_reason = handler.has_succeeded
                     || is_dropped
                     || handler.is_purged

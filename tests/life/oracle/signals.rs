@@ -85,6 +85,7 @@ impl Oracle<'_> {
             && job.aged_at.is_none()
             && !(job.is_cancelled || job.is_purged)
             && job.item.as_ref().is_some_and(|it| !it.is_outdated)
+            && !self.with_key_of(number).any(|it| it > number && self.jobs[it].was_delivered)
             && has_plain_key
             && (task.handling == Handling::None || !is_undone && self.plan.memory.is_none())
     }
