@@ -83,6 +83,7 @@ impl Oracle<'_> {
             && job.takes_turns()
             && job.children.is_empty()
             && job.aged_at.is_none()
+            && !self.plan.queue_of(job.task).has_keep_dead
             && !(job.is_cancelled || job.is_purged)
             && job.item.as_ref().is_some_and(|it| !it.is_outdated)
             && !self.with_key_of(number).any(|it| it > number && self.jobs[it].was_delivered)

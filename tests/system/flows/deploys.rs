@@ -176,7 +176,7 @@ async fn a_skipped_child_has_failed_if_its_result_is_needed() {
     client.send_jobs("top", ["{}"]).await.unwrap();
     let (lease, result) = (take(&client, "parts").await.lease, json!({ "child": "0", "value": 7 }));
     client.commit(ftqueue::Commit::default().result(lease, result.to_string())).await.unwrap();
-    has(&death(&client, "top", 1).await, "1 of its children failed: 1 was skipped");
+    has(&death(&client, "top", 1).await, "1 of its children failed: 0 dead, 0 removed, 1 skipped");
 }
 
 #[tokio::test]

@@ -85,7 +85,8 @@ async fn a_nested_batch_fails_upwards_and_one_retry_resumes_it() {
     let plain = Worker::new(client.clone(), ["parts"]);
     tokio::spawn(async move { plain.run_jobs(async |_| Ok(()), pending()).await });
     let error = death(&client, "top", 1).await;
-    has(&error, "1 of its children failed: 1 is dead; the first is job 2 of task inner: 1 of");
+    has(&error, "1 of its children failed: 1 dead, ");
+    has(&error, "; the first is job 2 of task inner: …");
     has(&error, "the first is job 1 of task part: no x");
     assert!(error.ends_with("x disk"), "{error}");
     assert_eq!(client.retry_with_children("top", &[1], drop).await.unwrap().descendants, 2);

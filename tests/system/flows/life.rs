@@ -183,12 +183,15 @@ async fn a_handler_reads_the_saved_steps_and_a_retry_does_not_guess_what_it_has_
         assert_eq!(client.change_jobs("top", Change::Retry, &first, drop).await.unwrap(), 1);
         assert_eq!(next_run().await, run);
     }
-    for (undoes, run) in [(Some(false), "resumed"), (Some(true), "charged"), (None, "")] {
+    // What was set when the handler ran counts too. An empty run stands for a job that stays dead.
+    let (yes, no) = (Some(true), Some(false));
+    let runs = [(no, "resumed"), (yes, ""), (None, "resumed"), (yes, "charged"), (None, "charged")];
+    for (undoes, run) in runs.into_iter().chain([(None, "")]) {
         let update = QueueUpdate::default().undoes("order", undoes);
         let queue = client.update_queue("top", update).await.unwrap().answer;
         assert_eq!(queue.undoes().get("order").copied(), undoes);
-        assert_eq!(client.retry_all("top", drop).await.unwrap(), u64::from(undoes.is_some()));
-        if undoes.is_some() {
+        assert_eq!(client.retry_all("top", drop).await.unwrap(), u64::from(!run.is_empty()));
+        if !run.is_empty() {
             assert_eq!(next_run().await, run);
         }
     }
@@ -294,9 +297,7 @@ async fn a_plain_ack_fails_only_a_join_that_expects_a_result() {
         }
         match expected {
             Some(value) => assert_eq!(output(&client).await, value, "{name}"),
-            None => {
-                has(&death(&client, "top", id).await, "1 of its children failed: 1 gave no result")
-            }
+            None => has(&death(&client, "top", id).await, "0 skipped, 1 without a result"),
         }
     }
 }
