@@ -272,6 +272,81 @@ def test_a_flow_that_is_dead_for_the_moment_keeps_a_payment(app, books, work, de
     assert books == ["outage", "thanks"]
 
 
+@pytest.mark.parametrize("dead_queue", ["", "failed"])
+@pytest.mark.parametrize(("choice", "then"), [({}, "thanks"), ({"from_start": True}, "unpaid")])
+def test_only_an_operator_drops_the_signals_of_a_flow_that_starts_again(app, books, work, dead_queue, choice, then):
+    app.queue("default", dead_queue=dead_queue)
+
+    @app.task(key="trip-7", on_failure=noting(books, "release"), undoes=True)
+    def trip(job):
+        job.step("hold", books.append, "hold")
+        if len(books) == 1:
+            raise ftqueue.Reject("no car")
+        try:
+            books.append(job.wait_for("paid", timeout=0))
+        except ftqueue.WaitTimeout:
+            books.append("unpaid")
+
+    trip.send()
+    work(lambda: len(books) == 2)
+    trip.signal("trip-7", "paid", "thanks")
+    trip.retry(key="trip-7", **choice)
+    work(lambda: len(books) == 4)
+    assert books == ["hold", "release: failed", "hold", then]
+
+
+def test_a_signal_without_a_scope_reaches_no_job_of_another_task(app):
+    draft, trip = (app.task(lambda job: None, name=name, key="7") for name in ("draft", "trip"))
+    draft.send()
+    assert app.client.send_signal("default", None, "paid", key="7") is False
+    trip.send()
+    with pytest.raises(ftqueue.Error) as raised:
+        app.client.send_signal("default", None, "paid", key="7")
+    assert raised.value.reason == "KEY_AMBIGUOUS"
+
+
+def test_a_failed_child_does_not_skip_its_successor_by_its_window(app, books, work):
+    @app.task(key="car-7", key_window=3600)
+    def car(job) -> None:
+        books.append("car")
+        if len(books) == 1:
+            raise ftqueue.Reject("sold out")
+
+    @app.task(on_failure=noting(books, "refund"), undoes=True)
+    def trip(job):
+        job.join(job.spawn("bookings", [car.child()]))
+        books.append("confirmed")
+
+    id = trip.send()
+    work(lambda: len(books) == 2)
+    trip.retry(id)
+    work(lambda: "confirmed" in books)
+    assert books == ["car", "refund: failed", "car", "confirmed"]
+
+
+def test_the_failed_handler_of_an_outdated_job_returns_alone_by_its_id(app, books, work, caplog):
+    def release(job, failure, arguments):
+        books.append("release")
+        if len(books) == 2:
+            raise ftqueue.Reject("the hotel is down")
+
+    @app.task(key="7", on_failure=release)
+    def trip(job):
+        books.append("trip")
+        if len(books) == 1:
+            raise ftqueue.Reject("no car")
+
+    for count in (2, 3):
+        trip.send()
+        work(lambda: len(books) == count)  # noqa: B023
+    assert app.client.change_items("default", "retry", Filter(state="dead")) == 0
+    assert "retry it by its id" in caplog.text
+    [handler] = app.client.find_items("default", Filter(task="trip.on_failure"))
+    assert app.client.change_items("default", "retry", [handler.id]) == 1
+    work(lambda: len(books) == 4)
+    assert books == ["trip", "release", "trip", "release"]
+
+
 def test_a_delayed_send_with_its_key_does_not_stop_a_schedule(app, books, work):
     report = app.task(lambda job: books.append("report"), name="report", key="report", cron="@every 1s")
     report.using(delay=3600).send()

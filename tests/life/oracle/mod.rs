@@ -40,7 +40,7 @@ pub(crate) enum Property {
     Keys,
     /// No retry follows a later success, and no cancelled job returns unasked.
     Retries,
-    /// A signal finds its job, also as a dead letter, and is kept until the job reads it or starts again.
+    /// A signal finds its job, also as a dead letter, and is kept until the job reads it, or an operator starts that again.
     Signals,
     /// No job vanishes, and nothing deadlocks. This alone also holds for flows from before the upgrade.
     Progress,
@@ -203,8 +203,8 @@ pub(crate) struct Oracle<'a> {
     books: Books,
     /// The flow that ran last, for each task and key.
     last_of_key: BTreeMap<(usize, Arc<str>), usize>,
-    /// The job that has got each unread signal, and how often it had returned by then.
-    signals: BTreeMap<Box<str>, (usize, u32)>,
+    /// The job that has got each unread signal.
+    signals: BTreeMap<Box<str>, usize>,
 }
 
 impl<'a> Oracle<'a> {

@@ -1,6 +1,7 @@
 //! What the operator has asked for. Each order excuses only what it overrides.
 
 use ftqueue::testing::RetryAsked;
+use ftqueue::testing::work::Way;
 
 use super::{Actor, Oracle, Stage, require};
 use crate::story::Path;
@@ -41,6 +42,9 @@ impl Oracle<'_> {
             Actor::Job(number) => number,
             Actor::Handler(number) => return self.retried_handler(number, asked),
         };
+        if asked.way == Way::Restart {
+            self.drop_signals(number);
+        }
         for job in Vec::from_iter(self.line(number)) {
             self.jobs[job].death.iter_mut().for_each(|death| death.is_retried = true);
         }

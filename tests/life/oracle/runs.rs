@@ -34,7 +34,7 @@ impl Oracle<'_> {
         let was_handled = self.handlers.iter().any(|it| it.job == number && it.has_begun);
         Path::ResumesAfterHandler.reach_if(calls > 0 && was_handled);
         self.require_not_outdated(number);
-        self.require_signals(number, item, starts_again);
+        self.require_signals(number, item);
         self.take_turn(number);
         let job = &mut self.jobs[number];
         (job.has_begun, job.has_run, job.saved) = (true, true, calls);

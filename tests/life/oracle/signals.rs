@@ -70,7 +70,7 @@ impl Oracle<'_> {
         let has_ended = it.is_purged || it.is_cancelled && !it.awaits_retry();
         require!(self, got, Signals, !has_ended, "job {got} takes a signal, but was cancelled");
         Path::LetterSignalled.reach_if(self.is_letter(got));
-        self.signals.insert(sender, (got, it.returns));
+        self.signals.insert(sender, got);
     }
 
     /// Whether a job has failed, and nothing at all speaks against its retry.
@@ -96,11 +96,14 @@ impl Oracle<'_> {
         self.signals.remove(sender);
     }
 
-    /// A delivery has the unread signals. A new start drops those from before.
-    pub(super) fn require_signals(&mut self, job: usize, item: &Item, starts_again: bool) {
-        let returns = self.jobs[job].returns;
-        self.signals.retain(|_, (to, before)| !(starts_again && *to == job && *before < returns));
-        let mut unread = self.signals.iter().filter(|(_, (to, _))| *to == job);
+    /// The operator has asked for a clean start.
+    pub(super) fn drop_signals(&mut self, job: usize) {
+        self.signals.retain(|_, to| *to != job);
+    }
+
+    /// A delivery has the unread signals.
+    pub(super) fn require_signals(&self, job: usize, item: &Item) {
+        let mut unread = self.signals.iter().filter(|(_, to)| **to == job);
         let has_all = unread.all(|(sender, _)| has_signal(item, sender));
         require!(self, job, Signals, has_all, "job {job} has lost a signal");
     }

@@ -426,7 +426,8 @@ fn rejected(rejection: Rejection, sequence: u64, duplicate: bool) -> Row {
             (Code::ResourceExhausted, "QUEUE_AT_LIMIT", message.to_owned())
         }
         Rejection::KeyAmbiguous => {
-            let message = "several jobs have this key: name the job by its id";
+            let message =
+                "several jobs have this key: name the job by its id, or give its task as the scope";
             (Code::FailedPrecondition, "KEY_AMBIGUOUS", message.to_owned())
         }
         Rejection::JobDead => {

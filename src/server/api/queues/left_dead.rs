@@ -55,7 +55,8 @@ fn explained(
         Obstacle::Outdated => (
             Reason::Outdated,
             format!(
-                "{job} is outdated, because a later job with its key has run: to run it all the same, let that one end, and free the key"
+                "{job} is outdated, because a later job with its key has run: to run it all the same, let that one end, and free the key. \
+                 A failure handler needs no free key: retry it by its id"
             ),
         ),
         Obstacle::KeyUsed => (

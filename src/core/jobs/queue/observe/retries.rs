@@ -221,8 +221,8 @@ impl Planner<'_> {
     fn judge_flow(&mut self, root: Link) -> Result<(), Refusal> {
         let queues = self.queues;
         let is_handler = queues.record_of(root).is_some_and(|it| it.failure().is_some());
-        if is_handler && self.asked.failed_only && queues.job_of_handler(root).is_none() {
-            return Err((Obstacle::Gone, root));
+        if is_handler && self.asked.failed_only {
+            queues.check_unnamed(root).map_err(|it| (it, root))?;
         }
         let (mut next, end) = (vec![(root, Way::ByTask)], self.steps + MOST_STEPS);
         while let Some((job, inherited)) = next.pop() {

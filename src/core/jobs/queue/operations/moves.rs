@@ -208,7 +208,7 @@ impl Queues {
                 let mut moving = Moving::of(queue, *item, record, past())?;
                 self.vouch_for(&mut moving, record, [id, to], is_trusted);
                 if let Some(Ok(start)) = verdicts.get(item) {
-                    moving.arriving.return_as(record.first_id(*item), *start);
+                    moving.arriving.return_as(record.first_id(*item), *start, way);
                 }
                 if let Some((died_as, true)) = returns(record) {
                     let until = self.queues.get(&to)?.next_look(self.clock);

@@ -2,7 +2,7 @@
 
 use crate::core::jobs::queue::admission::flows::Stage;
 use crate::core::jobs::queue::items::item_record::ItemRecord;
-use crate::core::jobs::queue::items::scopes::Key;
+use crate::core::jobs::queue::items::scopes::{Key, Scope};
 use crate::core::jobs::queue::items::value::Value;
 use crate::core::jobs::queue::size::Size;
 use crate::core::jobs::queue::state::Queues;
@@ -66,6 +66,9 @@ impl Queues {
     /// The job that a signal is for: the oldest live one, or else the dead one that a plain retry would take.
     fn signalled(&self, id: QueueId, by: &By) -> Result<Link, Rejection> {
         let queue = self.queues.get(&id).ok_or(Rejection::NameNotFound)?;
+        if matches!(by, By::Key(_)) && self.spans_scopes(id, by) {
+            return Err(Rejection::KeyAmbiguous);
+        }
         // A version that is replaced would end as soon as it waits.
         let order =
             |job: &u64| queue.record(*job).map(|it| (it.life().is_replaced, it.first_id(*job)));
@@ -88,5 +91,15 @@ impl Queues {
         let mut dead = self.dead_jobs(id, by).into_iter().filter(is_seen).peekable();
         dead.peek().ok_or(Rejection::ItemNotFound)?;
         dead.find(|job| self.is_plainly_retried(*job)).ok_or(Rejection::JobDead)
+    }
+
+    /// Whether jobs of several tasks or topics could take a signal by this key. Their keys have nothing to do with each other.
+    fn spans_scopes(&self, id: QueueId, by: &By) -> bool {
+        let live = self.queues.get(&id).map(|it| it.live_by(by)).unwrap_or_default();
+        let dead = self.dead_jobs(id, by).into_iter().filter(|it| self.is_plainly_retried(*it));
+        let jobs = live.into_iter().map(|job| Link { queue: id, id: job }).chain(dead);
+        let scopes = jobs.filter_map(|job| Some(self.record_of(job)?.scoped_key()?.scope));
+        let mut named = scopes.filter(|it| *it != Scope::NONE);
+        named.next().is_some_and(|first| named.any(|it| it != first))
     }
 }

@@ -44,7 +44,10 @@ impl StoredQueue {
                 flows.drop_results(id, most);
                 let is_clean = !flows.results.has(id);
                 if is_clean {
-                    work.change(ready, id, ItemRecord::forget_saved);
+                    work.change(ready, id, |record| {
+                        record.forget_steps();
+                        record.drop_signals();
+                    });
                 }
                 is_clean
             }) == Some(true);

@@ -7,7 +7,7 @@ use crate::core::jobs::queue::items::keys::KeyRole;
 use crate::core::jobs::queue::items::ready_list::ReadyList;
 use crate::core::jobs::queue::items::work_state::WorkState;
 use crate::core::jobs::queue::items::{Now, StoredQueue};
-use crate::model::operation::work::{Cause, Handled, Leaving, Life};
+use crate::model::operation::work::{Cause, Handled, Leaving, Life, Saved};
 
 /// What cancels a job.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -152,7 +152,7 @@ impl WorkState {
                 (details.expires, details.has_expired) = (None, false);
             }
             if restarts {
-                record.forget_saved();
+                record.start_again();
             }
             let is_letter = record.source().is_some();
             record.change_life(|life| {
@@ -167,15 +167,29 @@ impl WorkState {
 }
 
 impl ItemRecord {
-    /// It starts again. Its unread signals go too, because they answered the earlier run.
-    pub(in crate::core::jobs::queue) fn forget_saved(&mut self) {
-        if self.saved().is_none() {
-            return;
+    /// Its unread signals stay. No handler has undone what they tell of, and their senders will not repeat them.
+    pub(in crate::core::jobs::queue) fn start_again(&mut self) {
+        self.change_saved(|saved| saved.last_result = 0);
+        self.forget_steps();
+    }
+
+    pub(in crate::core::jobs::queue) fn forget_steps(&mut self) {
+        self.change_saved(|saved| {
+            (saved.checkpoint, saved.progress, saved.wait) = (None, None, None);
+            (saved.children, saved.allows_siblings, saved.has_waited) = (None, false, false);
+            saved.mailbox.iter_mut().for_each(|it| it.wait = None);
+        });
+    }
+
+    /// An operator has asked for a clean start.
+    pub(in crate::core::jobs::queue) fn drop_signals(&mut self) {
+        self.change_saved(|saved| saved.mailbox.iter_mut().for_each(|it| it.signals = Vec::new()));
+    }
+
+    fn change_saved(&mut self, change: impl FnOnce(&mut Saved)) {
+        if self.saved().is_some() {
+            change(self.flow_mut().saved.get_or_insert_default());
         }
-        let saved = self.flow_mut().saved.get_or_insert_default();
-        (saved.checkpoint, saved.progress, saved.wait, saved.last_result) = (None, None, None, 0);
-        (saved.children, saved.allows_siblings, saved.has_waited) = (None, false, false);
-        saved.mailbox.iter_mut().for_each(|it| (it.wait, it.signals) = (None, Vec::new()));
     }
 }
 

@@ -150,6 +150,7 @@ impl Queues {
             Leaving::Aged => EventKind::Expired,
             Leaving::Replaced => EventKind::Replaced,
         };
+        self.close_windows(id, jobs);
         let cause = self.recorder.cause;
         self.recorder.cause = if why == Leaving::KeptLongEnough { KEEP_DEAD } else { cause };
         let removed = if jobs.is_empty() && !self.is_frozen() {

@@ -47,6 +47,9 @@ impl Queues {
         }
         self.change(job.queue, |queue, shared| {
             queue.change_record(job.id, |it| {
+                if way == Way::Restart && stage != Some(Retry::Asked(way)) {
+                    it.drop_signals();
+                }
                 it.change_life(|life| life.retry = Some(Retry::Asked(way)))
             });
             if stage.is_none() {

@@ -73,6 +73,21 @@ impl Queues {
         is_taken.then(|| self.unfinished_holder(id, (&key, keeping), parent))
     }
 
+    /// Children are about to be removed. A window that one has opened would let its successor pass for done.
+    pub(super) fn close_windows(&mut self, id: QueueId, jobs: &[u64]) {
+        let Some(queue) = self.queues.get(&id).filter(|it| it.flows().is_some()) else { return };
+        let Some(keys) = queue.keys().filter(|it| !it.kept.is_empty() && !self.is_frozen()) else {
+            return;
+        };
+        let opened = |job: &u64| {
+            let key = queue.record(*job).filter(|it| it.parent().is_some())?.scoped_key()?;
+            keys.kept.of(&key).iter().any(|it| it.id == *job).then_some(key)
+        };
+        for key in Vec::from_iter(jobs.iter().filter_map(opened)) {
+            self.change(id, |queue, _| queue.with_work(|work, _| work.indexes.free_key(&key)));
+        }
+    }
+
     /// The stand-ins of the skipped children of a call, and the memory that they need.
     pub(in crate::core::jobs::queue::operations) fn plan_stand_ins(
         &self,

@@ -46,9 +46,17 @@ type Found<'a> = (Link, Cow<'a, ItemRecord>);
 
 impl ItemRecord {
     /// A dead letter goes back. It has its key's turn from now on, so that no later job can run before it.
-    pub(in crate::core::jobs::queue) fn return_as(&mut self, first_id: u64, start: Start) {
+    pub(in crate::core::jobs::queue) fn return_as(
+        &mut self,
+        first_id: u64,
+        start: Start,
+        way: Way,
+    ) {
         if start == Start::Restart {
-            self.forget_saved();
+            self.start_again();
+        }
+        if way == Way::Restart {
+            self.drop_signals();
         }
         let has_key = self.key().is_some();
         self.change_life(|life| {
@@ -102,24 +110,33 @@ impl Queues {
         if record.source().is_none() {
             self.check_key(job, &record, job.queue)?;
         }
-        // Only the jobs of a handler's flow go on below a dead job. They must not run after, or beside, a later job of its key.
+        // Only the jobs of a handler's flow go on below a dead job. They must not run beside a later job of its key.
         let mut is_handler = false;
         for (link, it) in self.lineage(job) {
             if it.is_outdated_handler() {
                 return Err(Obstacle::Outdated);
             }
-            if is_handler && it.is_dead() && it.turn_key().is_some() {
-                match self.check_key(link, &it, link.queue) {
-                    Err(Obstacle::Outdated) => return Err(Obstacle::Outdated),
-                    _ if self.blocker_of_turn(link, &it).is_some() => {
-                        return Err(Obstacle::KeyUsed);
-                    }
-                    _ => {}
-                }
+            if is_handler && it.is_dead() && self.blocker_of_turn(link, &it).is_some() {
+                return Err(Obstacle::KeyUsed);
             }
             is_handler |= it.failure().is_some();
         }
         Ok(())
+    }
+
+    /// Why only a caller that names this handler gets its retry. Only a person knows whether it would undo a later job's work.
+    pub(in crate::core::jobs::queue) fn check_unnamed(
+        &self,
+        handler: Link,
+    ) -> Result<(), Obstacle> {
+        let job = self.job_of_handler(handler).ok_or(Obstacle::Gone)?;
+        let mut dead = self.lineage(job).filter(|(_, it)| it.is_dead() && it.turn_key().is_some());
+        match dead
+            .any(|(link, it)| self.check_key(link, &it, link.queue) == Err(Obstacle::Outdated))
+        {
+            true => Err(Obstacle::Outdated),
+            false => Ok(()),
+        }
     }
 
     /// Whether the key of a dead job or letter lets it run again in the queue `home`.
