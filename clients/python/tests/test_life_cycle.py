@@ -416,15 +416,15 @@ def test_the_job_of_a_renamed_task_does_not_stop_the_schedule_of_its_group(ftque
     assert [job.task for job in app.client.list_items("default", state="dead")] == ["old"]
 
 
-def month_of(app, books, **options):
+def month_of(app, books, note="", **options):
     @app.task(key="{n}", keep_result=3600, on_failure=noting(books, "refund"), undoes=False, **options)
-    def pay(job, n: int) -> int:
+    def pay(job, n: int, note: str = "") -> int:
         books.append(n)
         return 10 * n
 
     @app.task(keep_result=3600)
     def month(job, ns: list[int]) -> list[int]:
-        return list(job.join(job.spawn("pay", [pay.child(n=n) for n in ns])))
+        return list(job.join(job.spawn("pay", [pay.child(n=n, note=note) for n in ns])))
 
     return pay, month
 
@@ -440,8 +440,9 @@ def test_a_skipped_child_gives_the_kept_result_of_its_key(app, books, work, keep
 
 
 @pytest.mark.parametrize("keeping", [{"keep_keys": 3600}, {"key_window": 3600}])
-def test_a_parent_does_not_go_on_before_the_job_with_the_key_of_its_child(app, books, work, keeping):
-    pay, month = month_of(app, books, **keeping)
+@pytest.mark.parametrize("length", [0, 1000])
+def test_a_parent_does_not_go_on_before_the_job_with_the_key_of_its_child(app, books, work, keeping, length):
+    pay, month = month_of(app, books, "x" * length, **keeping)
     holder, id = pay.using(delay=600).send(n=1), month.send(ns=[1, 2])
     work(lambda: month.status(id).state == "dead")
     assert f"job {holder} has its key" in app.client.get_item("default", id=id).last_error
@@ -453,6 +454,57 @@ def test_a_parent_does_not_go_on_before_the_job_with_the_key_of_its_child(app, b
     month.retry(id)
     work(lambda: month.status(id).state == "done")
     assert (month.result(id), books) == ([10, 20], [2, 1])
+
+
+def test_a_fold_gets_the_result_of_a_duplicate_whose_twin_is_slow(ftqueue_fake):
+    app = ftqueue.App(name="shop")
+
+    @app.task(key="{n}", keep_keys=3600, keep_result=3600)
+    def pay(job, n: int) -> int | None:
+        job.sleep(60 if n == 4 else 0)
+        return n
+
+    @app.task(keep_result=3600)
+    def month(job):
+        children = [pay.child(n=n) for n in (4, 4, 5, 6, 7, 8, 9, 10)]
+        return job.fold("pay", children, 0, lambda total, n: total + (n or 0), window=4)
+
+    id = month.send()
+    ftqueue_fake.run(app, duration=600)
+    assert month.result(id) == 53
+
+
+def test_a_join_is_judged_again_once_a_child_has_got_the_result_of_its_key(app, books, work):
+    pay, _ = month_of(app, books, keep_keys=3600)
+
+    @app.task(name="lenient")
+    def month(job):
+        books.append(list(job.join(job.spawn("pay", [pay.child(n=1)]), allow_failures=True)))
+        if books == [[None]]:
+            raise ftqueue.Reject("not all is paid")
+
+    holder, id = pay.using(delay=600).send(n=1), month.send()
+    work(lambda: books)
+    app.client.change_items("default", "retry_now", [holder])
+    work(lambda: 1 in books)
+    month.retry(id)
+    work(lambda: len(books) == 3)
+    assert books == [[None], 1, [10]]
+
+
+def test_the_window_of_its_own_dead_child_does_not_let_a_parent_pass(app, work):
+    @app.task(key="7", key_window=3600)
+    def pay(job) -> None:
+        raise ftqueue.Reject("declined")
+
+    @app.task
+    def month(job):
+        job.join(job.spawn("first", [pay.child()]), allow_failures=True)
+        job.join(job.spawn("again", [pay.child()]))
+
+    id = month.send()
+    work(lambda: month.status(id).state in ("dead", "gone"))
+    assert month.status(id).error.startswith("1 of its children failed")
 
 
 def test_a_retried_child_is_skipped_if_another_flow_has_done_its_work(app, books, work):

@@ -116,6 +116,8 @@ enum Stage {
     Pushed,
     Listed,
     Succeeded,
+    /// It is a dead child that has left while another job had done its work. A retry counts such a child as done.
+    Needless,
     Gone,
 }
 

@@ -54,7 +54,8 @@ impl Oracle<'_> {
         let children = || self.jobs[job].children.iter().map(|it| &self.jobs[*it]);
         let done = children().filter(|it| it.stage == Stage::Succeeded).count() as u64;
         let live = children().filter(|it| it.is_live()).count() as u64;
-        let are_right = counts.done == done && counts.live >= live;
+        let needless = children().filter(|it| it.stage == Stage::Needless).count() as u64;
+        let are_right = (done..=done + needless).contains(&counts.done) && counts.live >= live;
         require!(self, job, Progress, are_right, "job {job} miscounts its children\n{counts:?}");
     }
 

@@ -181,13 +181,15 @@ impl Oracle<'_> {
 
     fn see_removal(&mut self, number: usize) {
         let job = &self.jobs[number];
+        let is_needless =
+            !job.takes_turns() && job.death.is_some() && self.is_done_by_another(number);
         let has_left = |it: usize| self.jobs[it].stage != Stage::Listed || self.jobs[it].is_purged;
         let has_reason = job.is_purged
             || self.ancestors(number).any(has_left)
             || self.line(number).any(|it| self.is_aged(it) || self.is_replaced(it))
             || self.line(number).any(|it| self.is_kept_long_enough(it))
             || self.starts_again_above(number)
-            || !job.takes_turns() && job.death.is_some() && self.is_done_by_another(number)
+            || is_needless
             || !job.is_judged && job.origin == Origin::Firing && !job.has_begun;
         require!(self, number, Progress, has_reason, "job {number} is lost");
         // The operator has asked for this cancelled child, and a new start above it sends another in its place.
@@ -199,7 +201,8 @@ impl Oracle<'_> {
                 job.has_run && !job.is_purged && self.task_of(number).handling != Handling::None;
             self.jobs[number].death = Some(Death { is_owed_handler, ..Death::default() });
         }
-        (self.jobs[number].stage, self.jobs[number].item) = (Stage::Gone, None);
+        let stage = if is_needless { Stage::Needless } else { Stage::Gone };
+        (self.jobs[number].stage, self.jobs[number].item) = (stage, None);
     }
 
     /// Whether a retry above a job can have removed it.

@@ -188,7 +188,7 @@ impl Run {
             }
             more = page.more && page.entries.last().is_some_and(|it| it.number < end);
         }
-        if got.is_some_and(|got| got != turn.entry.got) {
+        if got.is_some_and(|got| got > turn.entry.got) {
             return Err(self.die(
                 "results that an earlier run has joined are lost: see `ftqueue check-bodies`",
             ));

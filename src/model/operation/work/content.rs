@@ -78,14 +78,16 @@ impl Content {
         Self::new(0, vec![(SOURCE, queue)], self.body())
     }
 
-    /// What a skipped child of this queue leaves among its parent's results: its key, and its label as the body. None unless
-    /// its parent has asked for a result.
-    pub(crate) fn stand_in(&self, queue: &str) -> Option<Self> {
-        let (_, label) = self.headers().into_iter().find(|(name, _)| *name == LABEL)?;
+    /// The number under which its parent has asked for its result. None for a sibling, and if it has a stub.
+    pub(crate) fn label(&self) -> Option<u64> {
+        self.headers().into_iter().find(|(name, _)| *name == LABEL)?.1.parse().ok()
+    }
+
+    /// What a skipped child of this queue leaves among its parent's results: its key, and its label as the body.
+    pub(crate) fn stand_in(&self, queue: &str, label: u64) -> Self {
         let ItemOptions { key, key_scope, .. } = self.options();
         let options = ItemOptions { key, key_scope, ..ItemOptions::default() };
-        let label = label.parse::<u64>().ok()?.to_string();
-        Some(Self::with_options(0, &options, vec![(SOURCE, queue)], label.as_bytes()))
+        Self::with_options(0, &options, vec![(SOURCE, queue)], label.to_string().as_bytes())
     }
 
     /// The queue of a result or a stand-in. None if it has a stub, or needs no permission besides that on its parent's queue.

@@ -46,6 +46,8 @@ pub struct Life {
     pub ages_from: Option<u64>,
     /// The tick from which it stops waiting for other code; 0 for none.
     pub gives_up_at: u64,
+    /// For a child that a retry can skip: the label of its result, if its headers are on disk.
+    pub label: Option<u64>,
 }
 
 /// The state of a dead job's failure handler.
@@ -143,6 +145,7 @@ impl Life {
         first_id: 0,
         ages_from: None,
         gives_up_at: 0,
+        label: None,
     };
 
     pub(super) fn encode(&self, writer: &mut Writer<'_>) {
@@ -157,10 +160,15 @@ impl Life {
         ];
         write_flags(marks, writer);
         let given = |number: u64| (number > 0).then_some(number);
-        let numbers =
-            [given(self.flaws), given(self.first_id), self.ages_from, given(self.gives_up_at)];
-        let [a, b, c, d] = numbers.map(|it| it.is_some());
-        write_flags([self.is_flawed, self.has_just_spawned, a, b, c, d], writer);
+        let numbers = [
+            given(self.flaws),
+            given(self.first_id),
+            self.ages_from,
+            given(self.gives_up_at),
+            self.label,
+        ];
+        let [a, b, c, d, e] = numbers.map(|it| it.is_some());
+        write_flags([self.is_flawed, self.has_just_spawned, a, b, c, d, e], writer);
         let (handler, leaves) =
             (number_in(&HANDLED, &self.handler), number_in(&LEAVING, &self.leaves));
         let (retry, undoes) = (number_in(&RETRIES, &self.retry), number_in(&UNDOES, &self.undoes));
@@ -173,7 +181,7 @@ impl Life {
         const WRONG: Malformed = Malformed("a job's life cycle is impossible");
         let [has_turn, is_blocked, is_unsettled, ends_children, with_parent, is_firing, replaced] =
             flags(reader)?;
-        let [is_flawed, has_just_spawned, has_flaws, has_first_id, has_age, gives_up] =
+        let [is_flawed, has_just_spawned, has_flaws, has_first_id, has_age, gives_up, has_label] =
             flags(reader)?;
         let kinds = usize::try_from(reader.varint()?).map_err(|_| WRONG)?;
         let mut number = |follows: bool| follows.then(|| reader.varint()).transpose();
@@ -195,6 +203,7 @@ impl Life {
             first_id: number(has_first_id)?.unwrap_or(0),
             ages_from: number(has_age)?,
             gives_up_at: number(gives_up)?.unwrap_or(0),
+            label: number(has_label)?,
         };
         if life == Self::NONE { Err(WRONG) } else { Ok(life) }
     }

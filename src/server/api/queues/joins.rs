@@ -4,7 +4,7 @@ use tonic::{Request, Response, Status};
 
 use super::answered::{Answered, unanswerable};
 use super::commit::{is_value, labelled};
-use super::job::result_of_key;
+use super::job::{Trace, trace_of_key};
 use super::memory::Reservation;
 use super::{Check, QueuesService, bodies, flows, kept};
 use crate::core::jobs::queue::Queues;
@@ -67,7 +67,7 @@ impl QueuesService {
     }
 }
 
-/// Puts kept results in the place of stand-ins, and ends the page where they make it too long. Gives the label of each.
+/// Puts kept results in the place of stand-ins, and ends the page where one must wait or makes it too long. Gives the label of each.
 fn replace_stand_ins(
     page: &mut ResultPage,
     queues: &Queues,
@@ -75,16 +75,23 @@ fn replace_stand_ins(
 ) -> Vec<Option<String>> {
     let (mut labels, mut bytes) = (Vec::new(), 0);
     for (_, result) in &mut page.results {
-        let options = result.options();
-        let label = options.key.map(|key| {
-            let label = String::from_utf8_lossy(result.body()).into_owned();
+        let (options, mut label) = (result.options(), None);
+        if let Some(key) = options.key {
+            label = Some(String::from_utf8_lossy(result.body()).into_owned());
             let wanted = (result.source().unwrap_or_default(), &*key, options.key_scope);
-            let kept = result_of_key(queues, wanted, viewer).map(|it| it.content);
-            // No child could return more.
-            let kept = kept.filter(|it| it.full_len() <= MAX_SAVED);
-            *result = kept.unwrap_or_else(|| Content::of_body(b""));
-            label
-        });
+            *result = match trace_of_key(queues, wanted, viewer) {
+                // A fold reads while children run, and would pass this one for good.
+                Some(job) if job.live_id().is_some() && page.children.live > 0 => {
+                    page.more = false;
+                    break;
+                }
+                // No child could return more.
+                Some(Trace::Result(_, kept)) if kept.content.full_len() <= MAX_SAVED => {
+                    kept.content
+                }
+                _ => Content::of_body(b""),
+            };
+        }
         bytes += result.full_len();
         if bytes > MAX_ANSWER {
             page.more = true;

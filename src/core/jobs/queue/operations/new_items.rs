@@ -7,6 +7,7 @@ use twox_hash::XxHash3_64;
 
 use super::acks::Acked;
 use crate::core::jobs::queue::admission::arrivals::Leeway;
+use crate::core::jobs::queue::bodies::SHORT;
 use crate::core::jobs::queue::items::details::Details;
 use crate::core::jobs::queue::items::kept_keys::Keeping;
 use crate::core::jobs::queue::items::scopes::Key;
@@ -198,6 +199,13 @@ impl Queues {
         if target.is_firing || is_child && keeping.is_none() {
             item.has_no_rivals = true;
             return item;
+        }
+        if let Some((details, _)) =
+            item.options.as_mut().filter(|_| is_child && pushed.len() > SHORT)
+            && let label @ Some(_) = pushed.label()
+        {
+            details.flow.get_or_insert_default().life =
+                Some(Box::new(Life { label, ..Life::NONE }));
         }
         if replaces && !is_child {
             item.version = Some(Version { key: key.clone(), topic: pushed.options().topic });

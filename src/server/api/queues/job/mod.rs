@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 
 use tonic::{Request, Response, Status};
 
-pub(super) use self::wanted::result_of_key;
-use self::wanted::{Trace, Wanted};
+use self::wanted::Wanted;
+pub(super) use self::wanted::{Trace, trace_of_key};
 use super::flows::Parents;
 use super::memory::Reservation;
 use super::request::wait_of;

@@ -18,7 +18,7 @@ use crate::server::runtime::Handle;
 const DEPTH: usize = 4;
 
 /// What is left of a job.
-pub(super) enum Trace {
+pub(in crate::server::api::queues) enum Trace {
     /// A dead letter looks as it did when it died.
     Job(Item),
     /// The job's id, and the item that keeps its result.
@@ -27,7 +27,7 @@ pub(super) enum Trace {
 
 impl Trace {
     /// The id of a job that has not ended.
-    pub(super) fn live_id(&self) -> Option<u64> {
+    pub(in crate::server::api::queues) fn live_id(&self) -> Option<u64> {
         if let Self::Job(job) = self { (job.state != State::Dead).then_some(job.id) } else { None }
     }
 
@@ -75,12 +75,12 @@ impl Check {
     }
 }
 
-/// The item that keeps the result of a key's newest job, if the viewer could get it by `GetJob`.
-pub(in crate::server::api::queues) fn result_of_key(
+/// What `GetJob` would tell the viewer of a key.
+pub(in crate::server::api::queues) fn trace_of_key(
     queues: &Queues,
     (queue, key, scope): (&str, &str, Option<Arc<str>>),
     viewer: &Viewer,
-) -> Option<Item> {
+) -> Option<Trace> {
     let wanted = Wanted {
         queue: Some(Name::from(queue)).filter(|it| viewer.has(Right::Read, it))?,
         results: Name::from(&*kept::queue_of(queue)),
@@ -92,7 +92,7 @@ pub(in crate::server::api::queues) fn result_of_key(
         topics: Vec::new(),
         viewer: viewer.clone(),
     };
-    if let Trace::Result(_, item) = wanted.by_key(queues)? { Some(item) } else { None }
+    wanted.by_key(queues)
 }
 
 impl Wanted {

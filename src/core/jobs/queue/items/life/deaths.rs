@@ -156,10 +156,11 @@ impl WorkState {
             }
             let is_letter = record.source().is_some();
             record.change_life(|life| {
-                let Life { has_turn, is_firing, first_id, ages_from, .. } = *life;
+                let Life { has_turn, is_firing, first_id, ages_from, label, .. } = *life;
                 let told = if is_letter && !restarts { *life } else { Life::NONE };
                 let flaws = if restarts { 0 } else { life.flaws };
-                *life = Life { has_turn, is_firing, first_id, ages_from, flaws, ..Life::NONE };
+                *life =
+                    Life { has_turn, is_firing, first_id, ages_from, label, flaws, ..Life::NONE };
                 (life.handler, life.undoes) = (told.handler, told.undoes);
             });
         });

@@ -105,7 +105,7 @@ impl Queues {
         let is_flawed = self.record_of(job).is_some_and(|it| it.life().is_flawed);
         // A retry that waits holds its key, so only a job without one can ask who else does.
         self.change_life(job, |life| life.retry = None);
-        let is_skipped = self.holder_for(job.queue, record).is_some();
+        let is_skipped = self.holder_for(job, record).is_some();
         self.change(job.queue, |queue, _| {
             queue.with_work(|work, ready| work.revive(ready, job.id, start == Start::Restart))
         });

@@ -9,6 +9,7 @@ use crate::core::jobs::queue::items::error::Error;
 use crate::core::jobs::queue::items::flows::{Fate, Shift};
 use crate::core::jobs::queue::items::item_record::ItemRecord;
 use crate::core::jobs::queue::items::kept_keys::Keeping;
+use crate::core::jobs::queue::items::keys::ROLES;
 use crate::core::jobs::queue::items::life::deaths::Canceller;
 use crate::core::jobs::queue::items::scopes::Key;
 use crate::core::jobs::queue::operations::new_items::NewBatch;
@@ -18,7 +19,7 @@ use crate::core::jobs::queue::state::Queues;
 use crate::core::jobs::queue::state::totals::Shared;
 use crate::model::operation::QueueId;
 use crate::model::operation::work::job_event::EventKind;
-use crate::model::operation::work::{By, Handled, Link};
+use crate::model::operation::work::{Handled, Link};
 
 /// At how many jobs with its key a child looks. Kept keys let few of them in.
 const MOST_HOLDERS: usize = 16;
@@ -42,7 +43,7 @@ impl StoredQueue {
 }
 
 impl Queues {
-    /// The job that has a taken key, unless it has finished. The parent's own children do not count, because it joins them.
+    /// The job that has a taken key, unless it has finished. The parent's own live children do not count, because it joins them.
     pub(in crate::core::jobs::queue) fn unfinished_holder(
         &self,
         id: QueueId,
@@ -51,26 +52,27 @@ impl Queues {
     ) -> Option<u64> {
         let queue = self.queues.get(&id)?;
         let kept = queue.keys()?.kept.of(key);
-        let is_foreign = |job: &u64| match queue.record(*job) {
-            Some(record) => record.parent() != Some(parent),
-            None => !self.dead_jobs(id, &By::Id(*job)).is_empty(),
-        };
-        // The job that has opened a window can be dead, or a dead letter.
-        let mut holders =
-            queue.live_with(key).take(MOST_HOLDERS).chain(kept.iter().map(|it| it.id));
-        holders.find(is_foreign).filter(|_| keeping.is_window || kept.is_empty())
+        let is_foreign =
+            |job: &u64| queue.record(*job).is_some_and(|it| it.parent() != Some(parent));
+        let live = queue.live_with(key).take(MOST_HOLDERS).find(is_foreign);
+        if !keeping.is_window {
+            return live.filter(|_| kept.is_empty());
+        }
+        // The job that has opened the window can be dead, also as a letter, or under a later id.
+        let first_id = |job: Link| Some(self.record_of(job)?.first_id(job.id));
+        let dead = || self.dead_with(id, key, &ROLES).into_iter().filter_map(first_id);
+        live.or_else(|| dead().find(|job| kept.iter().any(|it| it.id == *job)))
     }
 
     /// If this dead child leaves nothing behind, and its key is taken: the job that has it, unless that has finished.
-    pub(super) fn holder_for(&self, id: QueueId, child: &ItemRecord) -> Option<Option<u64>> {
+    pub(super) fn holder_for(&self, job: Link, child: &ItemRecord) -> Option<Option<u64>> {
         let is_handled = !matches!(child.life().handler, Handled::Pending | Handled::Failed);
         let parent = child.parent().filter(|_| is_handled && !child.has_children())?;
-        let (queue, key) = self.queues.get(&id).zip(child.scoped_key())?;
-        // Any other child has opened its key's window itself.
-        let has_lost_key = matches!(child.error, Error::KeyHeld(_));
-        let keeping = queue.keeping_of(child).filter(|it| !it.is_window || has_lost_key)?;
+        let (queue, key) = self.queues.get(&job.queue).zip(child.scoped_key())?;
+        let has_opened = queue.keys()?.kept.of(&key).iter().any(|it| it.id == job.id);
+        let keeping = queue.keeping_of(child).filter(|it| !(it.is_window && has_opened))?;
         let is_taken = queue.is_taken(&key, false, Some(keeping));
-        is_taken.then(|| self.unfinished_holder(id, (&key, keeping), parent))
+        is_taken.then(|| self.unfinished_holder(job.queue, (&key, keeping), parent))
     }
 
     /// Children are about to be removed. A window that one has opened would let its successor pass for done.
@@ -97,7 +99,9 @@ impl Queues {
         for NewBatch { target, items, .. } in batches {
             let Some(parent) = target.spawner().filter(|_| !self.is_frozen()) else { continue };
             let skipped = items.iter().filter(|it| it.is_skipped());
-            for stand_in in skipped.filter_map(|it| it.pushed.stand_in(target.name)) {
+            for stand_in in
+                skipped.filter_map(|it| Some(it.pushed.stand_in(target.name, it.pushed.label()?)))
+            {
                 size += Size::of_result(&stand_in) + Size::of_parents(all.is_empty().into());
                 all.entry(parent).or_default().push((stand_in.clone(), stand_in));
             }
@@ -110,9 +114,12 @@ impl Queues {
         let (Some(parent), Some(queue)) = (record.parent(), self.queues.get(&job.queue)) else {
             return;
         };
-        let stand_in = record.value.content().stand_in(&queue.name.to_string());
+        let content = record.value.content();
+        let label = record.life().label.or_else(|| content.label());
+        let stand_in = label.map(|it| content.stand_in(&queue.name.to_string(), it));
         self.remove_items(job.queue, &[job.id], EventKind::Removed);
-        self.untold.add(parent, Shift::of(1, Some(Fate::Removed), Fate::Skipped));
+        // As skipped, it would stay among the bad ones, and a join that has allowed its failure would not be judged again.
+        self.untold.add(parent, Shift::of(1, Some(Fate::Removed), Fate::Done));
         let is_there = self.record_of(parent).is_some_and(|it| it.children().is_some());
         let results = stand_in.filter(|_| is_there).map(|it| (parent, vec![(it.clone(), it)]));
         self.store_results(results.into_iter().collect());

@@ -147,7 +147,7 @@ impl Queues {
         if record.life().is_firing {
             return Ok(());
         }
-        if let Some(unfinished) = self.holder_for(home, record) {
+        if let Some(unfinished) = self.holder_for(job, record) {
             return unfinished.map_or(Ok(()), |_| Err(Obstacle::KeyUsed));
         }
         let is_root = record.parent().is_none();
