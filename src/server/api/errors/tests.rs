@@ -123,7 +123,7 @@ fn every_failure() -> Vec<Expected> {
         (
             rejected(Rejection::KeyAmbiguous),
             (Code::FailedPrecondition, "KEY_AMBIGUOUS", "sequence=12"),
-            "several jobs have this key: name the job by its id",
+            "several jobs have this key: name the job by its id, or give its task as the scope",
         ),
         (
             rejected(Rejection::JobDead),

@@ -28,6 +28,8 @@ pub(super) struct Family {
     parent: Option<(u64, u64)>,
     /// How many jobs were acked, without the children of job 1.
     pub acks: u64,
+    /// The jobs that were dead at a retry, and have not run since.
+    pub retried: Vec<u64>,
 }
 
 fn one_part() -> Vec<Batch> {
@@ -109,7 +111,11 @@ impl Story {
         let dead = self.outcome.iter().filter(|it| it.ends_with(":dead")).count() as u64;
         let all = self.family.sent * if self.setup.role == Some(Role::Siblings) { 2 } else { 1 };
         let told = [children.done, children.dead, children.numbers().iter().sum()];
-        assert_eq!(told, [self.family.acks, dead, all], "{}: {children:?}", self.name);
+        // A retried child counts as done without a run if another job has its kept key.
+        let left = ids_of(&listed(&mut self.queues, "q"));
+        let gone = self.family.retried.iter().filter(|id| !left.contains(id)).count() as u64;
+        let stood_for = if self.setup.keeps_keys() { gone } else { 0 };
+        assert_eq!(told, [self.family.acks + stood_for, dead, all], "{}: {children:?}", self.name);
     }
 
     /// Wherever job 1 is, it has what it has saved. No other job has that.

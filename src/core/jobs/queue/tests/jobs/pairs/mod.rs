@@ -101,13 +101,29 @@ fn jobs_of_flows_end_like_others_but_never_move_and_children_take_no_turns() {
                 if is_version && is_parent && has(READY_AT_ONCE, ending) {
                     expected = "1 2 3".to_owned();
                 }
-                // A child replaces no other. But no retry takes a kept key from a later job.
-                if is_version
-                    && !is_parent
-                    && plain().queue.keep_keys.is_some()
-                    && has(RETRIED, ending)
+                // A child replaces no other. But a retried one stands for a later job with its kept key, unless it has children.
+                if !is_parent && plain().keeps_keys() && has(RETRIED, ending) {
+                    expected = match (is_version, *ending == "join-retry") {
+                        (false, _) => expected.replace(" 1:dead", ""),
+                        (true, false) => "2 3".to_owned(),
+                        (true, true) if plain().queue.keep_keys.is_some() => {
+                            "2 3 1:dead".to_owned()
+                        }
+                        (true, true) => expected,
+                    };
+                }
+                // A window skips a sibling whatever has become of its job. But a child fails if that is dead.
+                let has_window = plain().job.key_window.or(plain().queue.key_window).is_some();
+                if *role == Role::Children
+                    && has_window
+                    && !is_version
+                    && expected.contains("1:dead")
                 {
-                    expected = "2 3 1:dead".to_owned();
+                    expected += " 3:dead";
+                }
+                // The removal of a child ends its window.
+                if !is_parent && has_window && !is_version && has("remove join-remove", ending) {
+                    expected = "3".to_owned();
                 }
                 // Topics and schedules start no children.
                 for route in ROUTES.iter().filter(|it| is_parent || has(it, "Push")) {

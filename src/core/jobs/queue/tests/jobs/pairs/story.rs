@@ -197,6 +197,7 @@ impl Story {
                 self.pass(0);
                 while let Some(item) = self.receive(queue) {
                     self.outcome.push(self.label(&item));
+                    self.family.retried.retain(|id| *id != item.id);
                     self.call(JobOp::Ack { leases: vec![item.lease] });
                     self.family.acks -= u64::from(item.flow.is_some_and(|it| it.failure.is_some()));
                 }
@@ -330,6 +331,11 @@ impl Story {
     }
 
     pub(super) fn call(&mut self, work: JobOp) -> &mut Self {
+        if let JobOp::Retry { .. } | JobOp::Change { action: ItemAction::Retry, .. } = work {
+            let dead =
+                listed(&mut self.queues, "q").into_iter().filter(|it| it.state == State::Dead);
+            self.family.retried = dead.map(|it| it.id).collect();
+        }
         let reply = call(&mut self.queues, work.clone()).expect(&self.name);
         self.family.acks += u64::from(match work {
             JobOp::Ack { .. } | JobOp::ById { report: Report::Ack, .. } => {
