@@ -14,7 +14,7 @@ use crate::world;
 /// A long hunt goes on until so many seeds have failed, so that it finds short stories.
 const MOST_FAILED: usize = 200;
 /// So many seeds reach every rare path, and catch every wrong rule.
-pub(crate) const RUNS: u64 = 100;
+pub(crate) const RUNS: u64 = 400;
 
 /// A number of the environment.
 pub(crate) fn from_environment(name: &str) -> Option<u64> {

@@ -22,7 +22,7 @@ pub struct Life {
     pub ends_children: bool,
     /// Whether its parent's end has cancelled it.
     pub ended_with_parent: bool,
-    /// Whether a schedule has sent it with a key or a group.
+    /// Whether a schedule has sent it with a key.
     pub is_firing: bool,
     /// Whether a later version was sent while it was at work.
     pub is_replaced: bool,

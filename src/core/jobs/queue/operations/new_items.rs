@@ -182,19 +182,14 @@ impl Queues {
             has_no_rivals: false,
             takes_over_key: false,
         };
-        // Only a key or a group can hold up a firing.
-        if let Some((details, _)) = &mut item.options
-            && target.is_firing
-            && (details.key.is_some() || details.group.is_some())
-            && !self.is_frozen()
-        {
-            let life = Life { is_firing: true, ..Life::NONE };
-            details.flow.get_or_insert_default().life = Some(Box::new(life));
-        }
         let Some((key, replaces)) = item.key() else { return item };
         if self.is_frozen() {
             self.judge_frozen(id, &mut item, acks);
             return item;
+        }
+        if let Some((details, _)) = item.options.as_mut().filter(|_| target.is_firing) {
+            let life = Life { is_firing: true, ..Life::NONE };
+            details.flow.get_or_insert_default().life = Some(Box::new(life));
         }
         if target.is_firing || is_child && keeping.is_none() {
             item.has_no_rivals = true;

@@ -10,6 +10,7 @@ use crate::core::jobs::queue::items::stall::Stall;
 use crate::core::jobs::queue::operations::new_items::Version;
 use crate::core::jobs::queue::state::Queues;
 use crate::core::planted::planted;
+use crate::model::operation::work::limits::MAX_TOUCHED;
 use crate::model::operation::work::{By, Leaving, Link, Released, Retry};
 use crate::model::operation::{QueueId, Timing};
 
@@ -36,12 +37,13 @@ impl StoredQueue {
         ids.filter(|id| self.record(*id).is_some_and(|it| new.ends(&it)))
     }
 
-    /// Whether a firing waits behind this leased job in its ordered group.
-    fn has_firing_behind(&self, record: &ItemRecord) -> bool {
+    /// Whether a job with a due time waits behind this leased one in its ordered group. Each firing has one.
+    fn has_due_job_behind(&self, record: &ItemRecord) -> bool {
         self.ordered_groups().zip(record.group()).is_some_and(|(groups, name)| {
             let line = groups.line_of(name, record.rank()).take(MOST_IN_LINE);
-            let mut line = groups.first_id_of(name).into_iter().chain(line);
-            line.any(|id| self.record(id).is_some_and(|it| it.life().is_firing))
+            let line = groups.first_id_of(name).into_iter().chain(line);
+            line.filter_map(|id| self.record(id))
+                .any(|it| it.value.content().options().due_time.is_some())
         })
     }
 
@@ -190,7 +192,15 @@ impl Queues {
             let key = record.turn_key().filter(|_| KeyRole::of(&record) == KeyRole::Turn);
             record.life().retry.is_some()
                 || key.is_some_and(|key| queue.is_wanted(&key))
-                || link == job && queue.has_firing_behind(&record)
+                || link == job
+                    && queue.has_due_job_behind(&record)
+                    && self.fires_into_group(job.queue, &record)
         })
+    }
+
+    /// A firing without a key has no mark, so that it costs no more than any plain job.
+    fn fires_into_group(&self, id: QueueId, record: &ItemRecord) -> bool {
+        let mut schedules = self.schedules.of(id, "").take(MAX_TOUCHED);
+        schedules.any(|it| it.schedule.item.options().group.as_ref() == record.group())
     }
 }
