@@ -113,7 +113,8 @@ fn jobs_of_flows_end_like_others_but_never_move_and_children_take_no_turns() {
                     };
                 }
                 // A window skips a sibling whatever has become of its job. But a child fails if that is dead.
-                let has_window = plain().job.key_window.or(plain().queue.key_window).is_some();
+                let has_window =
+                    plain().job.key_window.is_some() || plain().queue.key_window.is_some();
                 if *role == Role::Children
                     && has_window
                     && !is_version
