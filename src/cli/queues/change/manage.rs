@@ -32,7 +32,7 @@ you add --task. A filter also removes the dead letters that `ftqueue peek` finds
 the queue's --key-window, so that the same jobs can be sent again. To save jobs before they are removed, use `ftqueue export --remove`.
 
 A job takes its descendants along, in all queues. If others wait for it, it stays visible as dead until its worker has stopped, and \
-its children and its failure handler have ended. It then leaves by itself. A job that was not dead gets no handler. Handlers \
+its children and its failure handler have ended. It then leaves by itself, unless a handler that has failed needs its steps. A job that was not dead gets no handler. Handlers \
 are jobs too: to let them run, cancel the jobs, and purge only with --state dead.
 
 Examples:

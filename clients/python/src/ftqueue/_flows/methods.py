@@ -180,8 +180,8 @@ class FlowMethods:
 
         Raises:
             Waiting: Some are live. That frees the worker, and the function runs again from the top when they have ended.
-            FlowError: A child is dead or was removed; unless `allow_failures`. A child that was skipped for its key,
-                or acked without a result, fails only if its task's annotation promises a result.
+            FlowError: A child is dead or was removed; unless `allow_failures`. A skipped child gives its key's kept
+                result. One without a result fails only if its task's annotation promises one.
         """
         return run(self._calls().join(allow_failures, spawns))
 
