@@ -1,9 +1,9 @@
 """An app sends what its own task cannot read."""
 
 from bench import QUEUE, only
+from flow import OTHER_CODE
 
 pytestmark = only("python", "go", "typescript")
-WAITS = "waits for a worker with other code: "
 WARNING = "waits up to a day for other code"
 
 
@@ -26,6 +26,6 @@ def test_the_sender_is_refused_and_the_group_goes_on(bench):
 def test_a_job_does_not_die_of_a_follow_up_that_other_code_may_read(bench):
     [relay] = bench.send("relay")
     start(bench)
-    assert errors(bench)[0].startswith(WAITS)
+    assert errors(bench)[0].startswith(OTHER_CODE)
     bench.until("the job is done", lambda: relay not in [job.id for job in bench.jobs()])
     bench.until("it has warned", lambda: WARNING in bench.log())

@@ -1,0 +1,100 @@
+"""A waiting flow survives an edit of its code."""
+
+import pytest
+from flow import OTHER_CODE, Flow, parents
+from play import Play, deploy, step, wait
+
+pytestmark = parents
+
+DUNNING = [step("mail"), wait("week-1"), step("letter"), wait("week-2"), step("close")]
+WITH_SMS = [DUNNING[0], {"added": "sms", "then": [step("sms")]}, *DUNNING[1:]]
+JOIN = {"join": True}
+
+
+def test_jobs_from_before_and_after_an_added_step_finish_through_a_deploy_and_its_rollback(bench):
+    bench.set(max_attempts=1)
+    old = Play(bench, DUNNING).waits("week-1")
+    new, rolled_back = Play(bench, WITH_SMS).waits("week-1"), Play(bench).waits("week-1")
+    for flow in old, new:
+        flow.signal("week-1", 1)
+        flow.waits("week-2").signal("week-2", 2)
+    assert old.outcomes() == ["mail", 1, "letter", 2, "close"]
+    assert new.outcomes() == ["mail", "sms", 1, "letter", 2, "close"]
+    assert old.steps() == ["mail", "letter", "close"]
+
+    deploy(bench, DUNNING)
+    rolled_back.signal("week-1", 1)
+    rolled_back.waits("week-2").signal("week-2", 2)
+    assert rolled_back.outcomes() == ["mail", 1, "letter", 2, "close"]
+    assert new.steps() == rolled_back.steps() == ["mail", "sms", "letter", "close"]
+
+
+def test_a_step_in_front_of_saved_calls_does_not_run_and_the_error_gives_the_cure(bench):
+    bench.set(max_attempts=1)
+    flow = Play(bench, DUNNING).waits("week-1")
+    deploy(bench, [DUNNING[0], step("sms"), *DUNNING[1:]])
+    flow.signal("week-1")
+    error = flow.until("stalled")
+    assert "added" in error.lower() and "sms" in error
+    assert flow.steps() == ["mail"]
+
+    deploy(bench, WITH_SMS)
+    flow.goes_on().waits("week-2")
+    assert flow.steps() == ["mail", "letter"]
+
+
+@pytest.mark.parametrize(
+    ("edited", "named"),
+    [([step("check"), step("bill"), wait("paid")], "bill"), ([step("charge"), wait("paid"), step("check")], "check")],
+    ids=["renamed", "moved"],
+)
+def test_a_saved_step_does_not_run_again_under_another_name_or_in_another_place(bench, edited, named):
+    first = [step("check"), step("charge"), wait("paid")]
+    flow = Play(bench, first).waits("paid")
+    deploy(bench, edited)
+    flow.signal("paid")
+    assert named in flow.until("stalled")
+    deploy(bench, first)
+    assert flow.goes_on().outcomes() == ["check", "charge", True]
+    assert flow.steps() == ["check", "charge"]
+
+
+def test_removed_calls_are_passed_over_and_a_join_gets_the_results_of_its_own_spawns(bench):
+    removed = [step("a"), {"sleep": 0}, {"send": "mail"}, {"spawn": "old", "count": 3}, JOIN]
+    kept = [{"spawn": "kept", "count": 4}, JOIN, step("b"), wait("go")]
+    flow = Play(bench, removed + kept).waits("go")
+    deploy(bench, [*kept, {"spawn": "new", "count": 5}, JOIN])
+    flow.signal("go")
+    assert flow.outcomes() == [14, "b", True, 30]
+    assert flow.steps() == ["a", "b"]
+    assert len(set(bench.begun())) == 1 + 3 + 4 + 5
+
+
+def test_added_keeps_its_answer_for_each_round_of_a_loop(bench):
+    def rounds(*before):
+        return [call for n in range(3) for call in (*before, wait(f"round-{n}"))]
+
+    flow = Play(bench, rounds()).waits("round-0")
+    deploy(bench, rounds({"added": "pause", "then": [{"steps": 0}]}))
+    for n in range(3):
+        flow.waits(f"round-{n}").signal(f"round-{n}", "signal")
+    assert flow.outcomes() == ["signal", 0, "signal", 0, "signal"]
+
+
+def test_a_job_that_is_past_an_added_call_takes_the_old_branch(bench):
+    old = Play(bench, [step("cheque"), wait("paid")]).waits("paid")
+    new = Play(bench, [{"added": "cards", "then": [step("card")], "else": [step("cheque")]}, wait("paid")])
+    for flow, payment in (old, "cheque"), (new, "card"):
+        flow.waits("paid").signal("paid")
+        assert (flow.outcomes(), flow.steps()) == ([payment, True], [payment])
+
+
+def test_an_unknown_field_that_is_empty_is_ignored(bench):
+    empty = {"gift": False, "note": "", "discount": 0, "coupon": None, "tags": [], "extras": {}}
+    assert Flow(bench, "square", {"n": 3} | empty).value() == 9
+
+
+def test_an_unknown_field_with_a_value_waits_for_other_code(bench):
+    job = bench.until_released(Flow(bench, "square", {"n": 3, "gift": True}).id)
+    assert job.last_error.startswith(OTHER_CODE) and "gift" in job.last_error
+    assert job.state != "dead" and not bench.done()
