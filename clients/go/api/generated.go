@@ -90,12 +90,21 @@ func (c Client) AddTracebacks(ctx context.Context, request AddTracebacksRequest)
 // Stores a running job's checkpoint and progress, and starts its children, all or nothing. With `wait`, it also ends the
 // lease: the job is delivered again once enough children have ended.
 //
-// While flows hold much of the memory, children get QUEUE_AT_LIMIT too. The job must then end its attempt, and try later.
+// While flows hold much of the memory, children get QUEUE_AT_LIMIT too. A refusal for lack of room has the metadata `fits`:
+// how many of the first children would fit now. The job can save those, and must then end its attempt.
 //
 // Errors: ABORTED (reason LEASE_LOST), FAILED_PRECONDITION (reason WRONG_VERSION), and those of Push.
 func (c Client) Save(ctx context.Context, request SaveRequest) (*SaveResponse, error) {
 	call := Call{Path: "/ftqueue.v1.Queues/Save", Request: &request, Repeatable: true}
 	return invoke[SaveResponse](ctx, c, call)
+}
+
+// Reads what SaveRequest.archive has stored. Changes nothing. It needs the permission `work`.
+//
+// Errors: ABORTED (reason LEASE_LOST), DATA_LOSS (reason BODY_LOST), and those of every call.
+func (c Client) ReadArchive(ctx context.Context, request ReadArchiveRequest) (*ReadArchiveResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/ReadArchive", Request: &request, Repeatable: true}
+	return invoke[ReadArchiveResponse](ctx, c, call)
 }
 
 // Lists the results that a job's children have returned, by arrival. Changes nothing. A child's result needs the permission
@@ -705,6 +714,9 @@ type NewItem struct {
 	KeyWindow *time.Duration `wire:"14"`
 	// Whether its task has a failure handler. It then gets one also before the queue knows that: see SetQueueRequest.on_failure.
 	OnFailure bool `wire:"15"`
+	// With replace: it is due at most this long after the push of the first item that it replaces, also through others. So a
+	// stream of pushes cannot delay the work for ever: 1 ms to 366 days.
+	MaxDelay *time.Duration `wire:"16"`
 }
 
 // Names a request that changes something, so that retries count once. Requests with the same name are executed once, at
@@ -1034,6 +1046,8 @@ type Saved struct {
 	Signals []Signal `wire:"6"`
 	// What SaveRequest.wait_for has begun. It stays until the job saves a checkpoint.
 	WaitFor *SignalWait `wire:"7"`
+	// The length of its archive: see SaveRequest.archive.
+	ArchiveBytes uint64 `wire:"8"`
 }
 
 // All children that a job has ever started. Each counts in exactly one field.
@@ -1066,14 +1080,16 @@ type Signal struct {
 
 // A job's wait for a signal, or for a time.
 type SignalWait struct {
-	// The signal's name: up to 100 bytes. Empty for a sleep, which needs a timeout.
+	// The signal's name: up to 100 bytes. Empty for a sleep, which needs a timeout or an end_time.
 	Name string `wire:"1"`
 	// Only in requests: 0 s to 366 days from now. If not set, there is no limit.
 	Timeout *time.Duration `wire:"2"`
-	// Output only: when the timeout ends.
+	// When the timeout ends. A request can have this instead of timeout: up to 366 days ahead. A past time means now.
 	EndTime time.Time `wire:"3"`
 	// Output only.
 	State WaitState `wire:"4"`
+	// With name: up to 7 further names. A signal with any of them ends the wait too.
+	OtherNames []string `wire:"5"`
 }
 
 // What has become of a wait. Only the first of a signal and the timeout counts.
@@ -1084,7 +1100,7 @@ const (
 	WaitStateUnspecified WaitState = 0
 	// The job is not delivered.
 	WaitStateWaiting WaitState = 1
-	// The first of Saved.signals with this name has ended it.
+	// The first of Saved.signals with one of its names has ended it.
 	WaitStateSignalled WaitState = 2
 	// Its time is over. A signal with this name has come later, and is for the next wait.
 	WaitStateTimedOut WaitState = 3
@@ -1126,6 +1142,8 @@ type Failure struct {
 	Key string `wire:"7"`
 	// Only in Receive, for a failure handler: the checkpoint of the dead job, which has its saved steps.
 	Checkpoint *[]byte `wire:"8"`
+	// Likewise its Saved.archive_bytes.
+	ArchiveBytes uint64 `wire:"9"`
 }
 
 // The request of Ack.
@@ -1212,6 +1230,31 @@ type ReleaseRequest struct {
 	// With untried, and without snooze: this delivery ran none of the jobs' work. So it does not count against a rate either.
 	// With a delay, in a queue whose rate has a burst, a job without a group then joins the end.
 	NotBegun bool `wire:"9"`
+	// Instead of delay, untried, dead, snooze and not_begun. It costs no attempt, and the cluster chooses the delay. Only with leases.
+	Misfit Misfit `wire:"10"`
+}
+
+// Why a worker cannot run a job now.
+type Misfit int32
+
+const (
+	// It can.
+	MisfitUnspecified Misfit = 0
+	// It lacks the task, or the job's arguments or saved work do not fit its code. A worker of another release may run it.
+	// A day after it was due, the attempts of a job without a checkpoint count again.
+	MisfitCode Misfit = 1
+	// The cluster has no room for what the job must save or send.
+	MisfitRoom Misfit = 2
+)
+
+// String returns the value as a word, or as a number if it is of a newer release.
+func (v Misfit) String() string {
+	return word(v, map[Misfit]string{0: "unspecified", 1: "code", 2: "room"})
+}
+
+// LogValue gives a log in JSON the word too.
+func (v Misfit) LogValue() slog.Value {
+	return slog.StringValue(v.String())
 }
 
 // The answer of Release.
@@ -1271,10 +1314,17 @@ type SaveRequest struct {
 	// The checkpoint has a newly finished step. The present attempt becomes the first, and the job is no suspect.
 	FinishedStep bool `wire:"9"`
 	// Ends the lease, and resets the attempts. The job is not delivered until it has this signal, or the timeout ends. If
-	// Saved.wait_for has the same name and this call has no checkpoint, that wait goes on.
+	// Saved.wait_for has the same `name` and this call has no checkpoint, that wait keeps its timeout.
 	WaitFor *SignalWait `wire:"10"`
 	// Removes the signal with this number; 0 for none. Keep its value in the same call's checkpoint.
 	ReadSignal uint64 `wire:"11"`
+	// Appends these bytes to the job's archive: up to 1 MiB and 4 KiB. It needs a checkpoint, and can have no children. The
+	// archive holds what has outgrown the checkpoint, on disk: up to 64 MiB from up to 2,000 calls. See ReadArchive.
+	Archive []byte `wire:"12"`
+	// The jobs of `children` are plain jobs, without a parent. They are still stored with the checkpoint, or not at all.
+	Detached bool `wire:"13"`
+	// The job goes on after a step's final error, and may undo its earlier steps. So a retry needs SetQueueRequest.undoes.
+	Recovers bool `wire:"14"`
 }
 
 // The response of Save.
@@ -1287,6 +1337,24 @@ type SaveResponse struct {
 	Duplicate bool `wire:"3"`
 	// True if the request had wait_for. If it is false then, the replica is too old, and the lease goes on.
 	Waits bool `wire:"4"`
+}
+
+// The request of ReadArchive.
+type ReadArchiveRequest struct {
+	// The job's lease.
+	Lease uint64 `wire:"1"`
+	// How many bytes the caller has read before; 0 for the first call.
+	Offset uint64 `wire:"2"`
+	// For a failure handler: the archive of the dead job, instead of its own.
+	OfFailure bool `wire:"3"`
+}
+
+// The response of ReadArchive.
+type ReadArchiveResponse struct {
+	// The next bytes: up to 1 MiB. Empty only at the end.
+	Data []byte `wire:"1"`
+	// The call's place in the order of all calls, from 1.
+	Sequence uint64 `wire:"2"`
 }
 
 // The request of ListResults.
