@@ -59,6 +59,18 @@ def test_a_saved_step_does_not_run_again_under_another_name_or_in_another_place(
     assert flow.steps() == ["check", "charge"]
 
 
+def test_a_spawn_whose_list_has_changed_waits_for_other_code(bench):
+    def code(count):
+        return [{"spawn": "rows", "count": count}, JOIN, wait("go")]
+
+    flow = Play(bench, code(3)).waits("go")
+    deploy(bench, code(2))
+    flow.signal("go")
+    assert "rows" in flow.until("stalled")
+    deploy(bench, code(3))
+    assert flow.goes_on().outcomes() == [5, True]
+
+
 def test_removed_calls_are_passed_over_and_a_join_gets_the_results_of_its_own_spawns(bench):
     removed = [step("a"), {"sleep": 0}, {"send": "mail"}, {"spawn": "old", "count": 3}, JOIN]
     kept = [{"spawn": "kept", "count": 4}, JOIN, step("b"), wait("go")]

@@ -1,7 +1,7 @@
 """A flow can catch a step's error, but only a final one lets further calls run."""
 
 import pytest
-from bench import DAY, PATIENCE, QUEUE
+from bench import PATIENCE, QUEUE
 from flow import parents
 from play import Play, step, wait
 
@@ -12,9 +12,9 @@ def charge(fail, *fallback, **options):
     return step("card", fail=fail, **{"else": fallback}, **options)
 
 
-@pytest.mark.parametrize(("fail", "tries"), [("reject", 1), ("error", 3)])
+@pytest.mark.parametrize(("fail", "tries"), [("reject", 1), ("error", 2)])
 def test_a_fallback_runs_after_a_final_error_and_later_runs_get_that_error_again(bench, fail, tries):
-    bench.set(max_attempts=3, retry_delay=0.01)
+    bench.set(max_attempts=2)
     flow = Play(bench, [charge(fail, {"sleep": 0.01}, step("invoice")), wait("paid"), step("ship")])
     bench.until("the fallback has run", lambda: "invoice" in flow.steps() or flow.job().state == "dead")
     flow.waits("paid")
@@ -26,7 +26,7 @@ def test_a_fallback_runs_after_a_final_error_and_later_runs_get_that_error_again
 
 
 def test_a_brief_outage_runs_no_fallback(bench):
-    bench.set(retry_delay=DAY, max_retry_delay=DAY)
+    bench.set(retry_delay=3600, max_retry_delay=3600)
     flow = Play(bench, [charge("error", step("refund")), step("ship")])
     job = bench.until_released(flow.id)
     assert (job.state, job.attempts, "declined" in job.last_error) == ("delayed", 1, True)
@@ -49,7 +49,6 @@ def test_a_flow_that_has_refunded_dies_of_its_error_and_no_plain_retry_ships(ben
 
 
 def test_a_shutdown_between_steps_is_no_error_for_their_fallbacks(bench, proxy):
-    bench.set(max_attempts=1)
     names = [f"part-{n}" for n in range(100)]
     # So the flow cannot finish before the worker has the signal.
     proxy.delays["Save"] = 0.5
