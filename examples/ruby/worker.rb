@@ -102,5 +102,5 @@ def dispatch(cluster, item, tasks, keep)
 
   # Rule 6: another release may have the task, so this costs no attempt.
   error = "this worker has no task '#{name}'"
-  cluster.call(:release, leases: [item.lease], error:, untried: true, not_begun: true, delay: { seconds: 60 })
+  cluster.call(:release, leases: [item.lease], error:, misfit: :MISFIT_CODE)
 end

@@ -196,7 +196,7 @@ impl World<'_> {
             return Some(());
         }
         let (timeout, time) = (Some(seconds * 1_000), self.time());
-        let wait_for = Some(WaitFor { name: name.into(), timeout, time });
+        let wait_for = Some(WaitFor { other_names: Vec::new(), name: name.into(), timeout, time });
         self.save(attempt, Save { wait_for, ..Save::default() }, &[])
     }
 

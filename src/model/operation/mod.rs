@@ -268,6 +268,8 @@ pub enum Rejection {
     JobDead,
     /// A job has as many unread signals as it can keep.
     SignalsFull,
+    /// A job's archive would exceed its limits.
+    ArchiveFull,
     /// The version of a save is not the next one.
     WrongVersion {
         /// That of the job; 0 if it has never saved.

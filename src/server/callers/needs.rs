@@ -110,6 +110,9 @@ pub(crate) fn needs(command: &Command) -> Needs<'_> {
                 finished_step: _,
                 read_signal: _,
                 wait_for: _,
+                archive: _,
+                is_detached: _,
+                recovers: _,
             }) => {
                 also[0] = Some((Push, Batches(children)));
                 ("Save", Right::Work, Leases(slice::from_ref(lease)))

@@ -11,6 +11,7 @@ use crate::model::operation::Name;
 use crate::model::operation::work::{
     Content, Failure, Flow, Link, Past, Saved, Schedule, Texts, TopicPattern,
 };
+use crate::model::types::Stub;
 
 /// An item without its content: its row after any failure, its place in one list, and its last lease.
 const ITEM: u64 = 58;
@@ -46,6 +47,10 @@ const PREPAID: usize = SAVED + 256 + 64;
 const HOME: usize = 36;
 const SIGNAL: usize = 24;
 const FAILURE: usize = 88;
+/// A piece of an archive.
+const PIECE: usize = size_of::<Stub>();
+/// What a wait takes for each name after its first, besides that text.
+const OTHER_NAME: usize = size_of::<Box<str>>();
 /// What a flow takes more in a leased record than in a row, and what its saved state adds to that.
 const LEASED_FLOW: u64 = 48;
 const LEASED_SAVED: u64 = 96;
@@ -176,10 +181,13 @@ impl Size {
             return Self { payload, ..Self::same(memory_for(SAVED + length)) };
         }
         let mailbox = saved.mailbox.as_deref();
-        let name = mailbox.and_then(|it| it.wait.as_ref()).map_or(0, |wait| wait.name.len());
+        let names = mailbox.and_then(|it| it.wait.as_ref()).map_or(0, |wait| {
+            wait.names().map(str::len).sum::<usize>() + OTHER_NAME * wait.other_names.len()
+        });
         let signals = mailbox.map_or(0, |it| it.bytes() + SIGNAL * it.signals.len());
-        let packed = (SAVED + HOME + length + name).max(PREPAID) + signals;
-        Self { payload, ..Self::same(memory_for(packed)) }
+        let packed = (SAVED + HOME + length + names).max(PREPAID) + signals;
+        let packed = packed + PIECE * saved.archive.pieces().len();
+        Self { payload: payload + saved.archive.bytes(), ..Self::same(memory_for(packed)) }
     }
 
     /// What a job takes more as a failure handler.

@@ -166,6 +166,8 @@ pub struct Item {
     pub is_outdated: bool,
     /// The checkpoint of the job whose failure it handles. Only a receive tells it.
     pub dead_checkpoint: Option<Content>,
+    /// Likewise the bytes of that job's archive.
+    pub dead_archive: u64,
 }
 
 impl Item {
@@ -190,6 +192,7 @@ impl Item {
             waits_for: 0,
             is_outdated: false,
             dead_checkpoint: None,
+            dead_archive: 0,
         }
     }
 

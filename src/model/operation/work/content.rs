@@ -355,7 +355,7 @@ impl Content {
         let (push_time, headers, body) = self.parts();
         let (keep_key, key_window, on_failure) = (None, None, None);
         let options = ItemOptions { keep_key, key_window, on_failure, ..self.options() };
-        let options = ItemOptions { key_scope: None, max_age: None, ..options };
+        let options = ItemOptions { key_scope: None, max_age: None, max_delay: None, ..options };
         Some(Self::with_options(push_time, &options, headers, body))
     }
 

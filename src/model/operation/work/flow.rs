@@ -2,17 +2,18 @@
 //!
 //! ```text
 //! flow   flags | parent | failure | life | saved?      `x?` is a bool, and then x if that is true. Flags tell which others follow
-//! saved  version | lease | checkpoint? | progress? | wait? | children? | flags | last result | home | mailbox
-//! save   lease | version | checkpoint? | progress? | batches | drops through | wait? | flags | signal read | wait for
+//! saved  version | lease | checkpoint? | progress? | wait? | children? | flags | last result | home | mailbox | archive
+//! save   lease | version | checkpoint? | progress? | batches | drops through | wait? | flags | signal read | wait for | pieces
 //! ```
 
 use super::encoding::{
     batches, flags, maybe, write_batches, write_content, write_flags, write_maybe,
 };
-use super::limits::MAX_SAVED;
-use super::{Batch, Content, Failure, Life, Mailbox, WaitFor};
+use super::limits::{MAX_BODY, MAX_SAVED};
+use super::{Archive, Batch, Content, Failure, Life, Mailbox, WaitFor};
 use crate::model::codec::{Malformed, Reader, Writer};
 use crate::model::operation::QueueId;
+use crate::model::types::Stub;
 
 /// Names a parent for good: neither id is ever used again.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -74,6 +75,10 @@ pub struct Saved {
     pub home: Option<Home>,
     /// Its signals.
     pub mailbox: Option<Box<Mailbox>>,
+    /// What has outgrown its checkpoint. It counts wherever that does.
+    pub archive: Archive,
+    /// Whether it has gone on after a step's final error. Its own code may have undone earlier steps since.
+    pub has_recovered: bool,
 }
 
 /// How far a job is, in a unit of its choice.
@@ -125,6 +130,12 @@ pub struct Save {
     pub read_signal: u64,
     /// Ends the lease. See [`Mailbox::wait`].
     pub wait_for: Option<WaitFor>,
+    /// Up to two pieces for [`Saved::archive`], each made by [`Content::of_body`].
+    pub archive: Vec<Content>,
+    /// Whether the jobs of `children` get no parent.
+    pub is_detached: bool,
+    /// Turns [`Saved::has_recovered`] on, until the job starts again.
+    pub recovers: bool,
 }
 
 /// What the children that a commit acks give to their parents. It has a result or a sibling.
@@ -176,6 +187,12 @@ impl Flow {
         self.saved.as_ref()?.checkpoint.as_ref()
     }
 
+    /// The stubs of its checkpoint and its archive.
+    pub(crate) fn stubs(&self) -> impl Iterator<Item = Stub> {
+        let pieces = self.saved.iter().flat_map(|it| it.archive.pieces());
+        self.checkpoint().and_then(Content::stub).into_iter().chain(pieces.copied())
+    }
+
     /// The bytes that it adds to a delivery.
     pub(crate) fn delivered_len(&self) -> usize {
         let mailbox = self.saved.as_ref().and_then(|it| it.mailbox.as_deref());
@@ -219,7 +236,7 @@ impl Saved {
     /// Forgets what its queue must not trust.
     pub(crate) fn drop_untrusted(&mut self) {
         if self.home.is_some_and(|home| !home.is_trusted) {
-            (self.checkpoint, self.mailbox) = (None, None);
+            (self.checkpoint, self.archive, self.mailbox) = Default::default();
         }
     }
 
@@ -236,32 +253,43 @@ impl Saved {
         write_maybe(self.wait.map(|wait| [wait]), writer, write_numbers);
         write_maybe(self.children.map(Children::numbers), writer, write_numbers);
         let (has_home, has_mailbox) = (self.home.is_some(), self.mailbox.is_some());
-        write_flags([self.allows_siblings, has_home, has_mailbox, self.has_waited], writer);
+        let (has_archive, recovered) = (!self.archive.pieces().is_empty(), self.has_recovered);
+        let marks =
+            [self.allows_siblings, has_home, has_mailbox, self.has_waited, has_archive, recovered];
+        write_flags(marks, writer);
         writer.varint(self.last_result);
         if let Some(Home { queue, is_trusted }) = self.home {
             writer.zigzag(queue);
             writer.bool(is_trusted);
         }
         self.mailbox.iter().for_each(|it| it.encode(writer));
+        if has_archive {
+            self.archive.encode(writer);
+        }
     }
 
     fn decode(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
         let mut saved = Self {
             version: reader.varint()?,
             lease: reader.varint()?,
-            checkpoint: maybe(reader, |it| Content::read_kept(saved_bytes(it)?))?,
+            checkpoint: maybe(reader, |it| Content::read_kept(saved_bytes(it, MAX_SAVED)?))?,
             progress: maybe(reader, Progress::decode)?,
             wait: maybe(reader, Reader::varint)?,
             children: maybe(reader, numbers)?.map(Children::of_numbers),
             ..Self::default()
         };
-        let [allows_siblings, has_home, has_mailbox, has_waited] = flags(reader)?;
+        let [allows_siblings, has_home, has_mailbox, has_waited, has_archive, recovered] =
+            flags(reader)?;
         (saved.allows_siblings, saved.has_waited) = (allows_siblings, has_waited);
+        saved.has_recovered = recovered;
         saved.last_result = reader.varint()?;
         if has_home {
             saved.home = Some(Home { queue: reader.zigzag()?, is_trusted: reader.bool()? });
         }
         saved.mailbox = has_mailbox.then(|| Mailbox::decode(reader)).transpose()?.map(Box::new);
+        if has_archive {
+            saved.archive = Archive::decode(reader)?;
+        }
         Ok(saved)
     }
 }
@@ -293,6 +321,17 @@ impl Save {
         self.wait.is_some() || self.wait_for.is_some()
     }
 
+    /// Whether it starts children, and not plain jobs.
+    pub(crate) fn spawns(&self) -> bool {
+        !self.children.is_empty() && !self.is_detached
+    }
+
+    /// Whether a replica of release 0.6.0 cannot read it.
+    pub(super) fn has_those_of_0_7(&self) -> bool {
+        let has_names = self.wait_for.as_ref().is_some_and(|it| !it.other_names.is_empty());
+        has_names || !self.archive.is_empty() || self.is_detached || self.recovers
+    }
+
     /// Whether it reads a signal, or waits for one.
     pub(crate) fn uses_signals(&self) -> bool {
         self.read_signal > 0 || self.wait_for.is_some()
@@ -306,31 +345,46 @@ impl Save {
         writer.varint(self.drop_results_through);
         write_maybe(self.wait.map(|wait| [wait]), writer, write_numbers);
         let (reads, waits) = (self.read_signal > 0, self.wait_for.is_some());
-        write_flags([self.allow_siblings, self.finished_step, reads, waits], writer);
+        let Self { allow_siblings, finished_step, is_detached, recovers, .. } = *self;
+        let appends = !self.archive.is_empty();
+        write_flags(
+            [allow_siblings, finished_step, reads, waits, appends, is_detached, recovers],
+            writer,
+        );
         if reads {
             writer.varint(self.read_signal - 1);
         }
         self.wait_for.iter().for_each(|it| it.encode(writer));
+        if appends {
+            writer.count(self.archive.len() - 1);
+            self.archive.iter().for_each(|piece| write_content(piece, writer));
+        }
     }
 
     pub(super) fn decode(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
         let mut save = Self {
             lease: reader.varint()?,
             version: reader.varint()?,
-            checkpoint: maybe(reader, bare_content)?,
+            checkpoint: maybe(reader, |it| bare_content(it, MAX_SAVED))?,
             progress: maybe(reader, Progress::decode)?,
             children: batches(reader, &[], None)?,
             drop_results_through: reader.varint()?,
             wait: maybe(reader, Reader::varint)?,
             ..Self::default()
         };
-        let [allow_siblings, finished_step, reads, waits] = flags(reader)?;
+        let [allow_siblings, finished_step, reads, waits, appends, is_detached, recovers] =
+            flags(reader)?;
+        (save.is_detached, save.recovers) = (is_detached, recovers);
         (save.allow_siblings, save.finished_step) = (allow_siblings, finished_step);
         if reads {
             let number = reader.varint()?.checked_add(1);
             save.read_signal = number.ok_or(Malformed("a signal's number is too great"))?;
         }
         save.wait_for = waits.then(|| WaitFor::decode(reader)).transpose()?;
+        if appends {
+            let pieces = (0..=reader.count(1)?).map(|_| bare_content(reader, MAX_BODY));
+            save.archive = pieces.collect::<Result<_, _>>()?;
+        }
         Ok(save)
     }
 }
@@ -352,7 +406,7 @@ impl ForParents {
         batches: usize,
     ) -> Result<Self, Malformed> {
         let (siblings, count) = (reader.u8()?, reader.count(acks)?);
-        let results = (0..count).map(|_| Ok((reader.u8()?, bare_content(reader)?)));
+        let results = (0..count).map(|_| Ok((reader.u8()?, bare_content(reader, MAX_SAVED)?)));
         let results: Vec<_> = results.collect::<Result<_, Malformed>>()?;
         let places = results.iter().map(|(place, _)| usize::from(*place));
         let fits = places.chain([acks]).is_sorted_by(|place, next| place < next)
@@ -363,13 +417,13 @@ impl ForParents {
     }
 }
 
-/// The bytes of a checkpoint's or a result's content. Two of them say that it has no time and no headers.
-fn saved_bytes<'a>(reader: &mut Reader<'a>) -> Result<&'a [u8], Malformed> {
-    reader.count(2 + MAX_SAVED).and_then(|length| reader.take(length))
+/// The bytes of a content whose body has up to `most`. Two of them say that it has no time and no headers.
+fn saved_bytes<'a>(reader: &mut Reader<'a>, most: usize) -> Result<&'a [u8], Malformed> {
+    reader.count(2 + most).and_then(|length| reader.take(length))
 }
 
-fn bare_content(reader: &mut Reader<'_>) -> Result<Content, Malformed> {
-    match saved_bytes(reader)? {
+fn bare_content(reader: &mut Reader<'_>, most: usize) -> Result<Content, Malformed> {
+    match saved_bytes(reader, most)? {
         bytes @ [0, 0, ..] => Content::read(bytes),
         _ => Err(Malformed("a checkpoint or a result has more than a body")),
     }

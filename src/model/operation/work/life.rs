@@ -1,10 +1,10 @@
 //! Where a job is in its life cycle, as far as its state does not tell (docs/internals/flows.md).
 //!
 //! ```text
-//! life  marks | flags | handler, leaving and retry in one number | flaws | first id | ages from | gives up at
+//! life  marks | flags | handler, leaving and retry in one number | flaws | first id | ages from | gives up at | label | first push
 //! ```
 //!
-//! The flags say which of the last four follow.
+//! The flags and that number say which of the others follow.
 
 use super::encoding::{flags, write_flags};
 use crate::model::codec::{Malformed, Reader, Writer};
@@ -48,6 +48,8 @@ pub struct Life {
     pub gives_up_at: u64,
     /// For a child that a retry can skip: the label of its result, if its headers are on disk.
     pub label: Option<u64>,
+    /// For a version with `max_delay`: when the first one that it replaces was pushed, in milliseconds since 1970.
+    pub first_push: Option<u64>,
 }
 
 /// The state of a dead job's failure handler.
@@ -146,6 +148,7 @@ impl Life {
         ages_from: None,
         gives_up_at: 0,
         label: None,
+        first_push: None,
     };
 
     pub(super) fn encode(&self, writer: &mut Writer<'_>) {
@@ -172,8 +175,13 @@ impl Life {
         let (handler, leaves) =
             (number_in(&HANDLED, &self.handler), number_in(&LEAVING, &self.leaves));
         let (retry, undoes) = (number_in(&RETRIES, &self.retry), number_in(&UNDOES, &self.undoes));
-        writer.count(handler | leaves << 3 | retry << 6 | undoes << 9);
-        numbers.into_iter().flatten().for_each(|number| writer.varint(number));
+        let has_push = usize::from(self.first_push.is_some());
+        writer.count(handler | leaves << 3 | retry << 6 | undoes << 9 | has_push << 11);
+        numbers
+            .into_iter()
+            .chain([self.first_push])
+            .flatten()
+            .for_each(|number| writer.varint(number));
     }
 
     /// Reads what [`Self::encode`] wrote of a life that is not [`Self::NONE`].
@@ -183,7 +191,7 @@ impl Life {
             flags(reader)?;
         let [is_flawed, has_just_spawned, has_flaws, has_first_id, has_age, gives_up, has_label] =
             flags(reader)?;
-        let kinds = usize::try_from(reader.varint()?).map_err(|_| WRONG)?;
+        let kinds = reader.count((1 << 12) - 1)?;
         let mut number = |follows: bool| follows.then(|| reader.varint()).transpose();
         let life = Self {
             has_turn,
@@ -198,12 +206,13 @@ impl Life {
             handler: *HANDLED.get(kinds & 7).ok_or(WRONG)?,
             leaves: *LEAVING.get(kinds >> 3 & 7).ok_or(WRONG)?,
             retry: *RETRIES.get(kinds >> 6 & 7).ok_or(WRONG)?,
-            undoes: *UNDOES.get(kinds >> 9).ok_or(WRONG)?,
+            undoes: *UNDOES.get(kinds >> 9 & 3).ok_or(WRONG)?,
             flaws: number(has_flaws)?.unwrap_or(0),
             first_id: number(has_first_id)?.unwrap_or(0),
             ages_from: number(has_age)?,
             gives_up_at: number(gives_up)?.unwrap_or(0),
             label: number(has_label)?,
+            first_push: number(kinds >> 11 == 1)?,
         };
         if life == Self::NONE { Err(WRONG) } else { Ok(life) }
     }

@@ -14,6 +14,14 @@ pub const MAX_BODY: usize = 1 << 20;
 pub const MAX_PUSH: usize = MAX_BODY + (8 << 10);
 /// The longest checkpoint of a job, and the longest result of a child, in bytes.
 pub const MAX_SAVED: usize = 64 << 10;
+/// The most bytes that one save appends to a job's archive: the longest value of a step, with room for its name.
+pub const MAX_APPEND: usize = MAX_BODY + (4 << 10);
+/// The most bytes of a job's archive.
+pub const MAX_ARCHIVE: u64 = 64 << 20;
+/// The most pieces of an archive. That is enough for 2,000 appends, because only one that exceeds [`MAX_BODY`] has two.
+pub const MAX_PIECES: usize = 2_064;
+/// The most names that a wait has besides its first.
+pub const MAX_OTHER_NAMES: usize = 7;
 /// The longest value of a signal, in bytes.
 pub const MAX_SIGNAL: usize = 16 << 10;
 /// The most signals that a job has not read.

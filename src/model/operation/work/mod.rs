@@ -2,6 +2,7 @@
 //! are seconds of the replicated clock. Due times are milliseconds of the calendar.
 
 mod answers;
+mod archive;
 mod content;
 mod encoding;
 mod failure;
@@ -25,6 +26,7 @@ mod untagged;
 use std::sync::Arc;
 
 pub use self::answers::{Item, JobReply, KeyStatus, NewIds, QueueSummary};
+pub use self::archive::Archive;
 pub use self::content::Content;
 pub(crate) use self::content::{LABEL, MAX_CONTENT};
 pub(super) use self::encoding::{is_work, list_of_numbers, number_list};
@@ -421,6 +423,7 @@ impl JobOp {
             | Self::GetItem { by: By::Heard { .. }, .. }
             | Self::Change { action: ItemAction::Resume, .. } => Level::V0_7,
             Self::Set { texts, .. } if !texts.undoes.is_empty() => Level::V0_7,
+            Self::Save(save) if save.has_those_of_0_7() => Level::V0_7,
             Self::Push { .. } => of_items.fold(Level::V0_2, Level::max),
             Self::Commit { .. } => of_items.fold(Level::V0_3, Level::max),
             Self::SetSchedule { schedule, .. } if schedule.is_interval() => {
@@ -542,14 +545,15 @@ impl JobOp {
         }
     }
 
-    /// All that it can store: its items, its checkpoint and its results.
+    /// All that it can store: its items, what it saves and its results.
     pub fn contents(&self) -> impl Iterator<Item = &Content> {
-        let (checkpoint, results) = match self {
-            Self::Save(save) => (save.checkpoint.as_ref(), &[][..]),
+        let (save, results) = match self {
+            Self::Save(save) => (Some(save), &[][..]),
             Self::Finish { for_parents, .. } => (None, &*for_parents.results),
             _ => (None, &[][..]),
         };
-        self.items().chain(checkpoint).chain(results.iter().map(|(_, result)| result))
+        let saved = save.into_iter().flat_map(|it| it.checkpoint.iter().chain(&it.archive));
+        self.items().chain(saved).chain(results.iter().map(|(_, result)| result))
     }
 
     /// The leases that it is about.

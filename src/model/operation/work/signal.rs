@@ -3,13 +3,15 @@
 //! ```text
 //! mailbox  last number | how many signals | signals | wait?
 //! signal   number | name | value | sender | time
-//! wait     name | end? | has timed out
+//! wait     name | end? | flags | other names
 //! ```
 
 use std::sync::Arc;
 
-use super::encoding::{maybe, name, read_text, text, write_maybe};
-use super::limits::{MAX_AHEAD, MAX_NAME, MAX_SIGNAL, MAX_SIGNAL_BYTES, MAX_SIGNALS};
+use super::encoding::{flags, maybe, name, read_text, text, write_flags, write_maybe};
+use super::limits::{
+    MAX_AHEAD, MAX_NAME, MAX_OTHER_NAMES, MAX_SIGNAL, MAX_SIGNAL_BYTES, MAX_SIGNALS,
+};
 use super::schedule::time;
 use crate::model::codec::{Malformed, Reader, Writer};
 
@@ -44,6 +46,8 @@ pub struct Mailbox {
 pub struct SignalWait {
     /// Empty for a sleep.
     pub name: Box<str>,
+    /// Up to [`MAX_OTHER_NAMES`] further signals that end it.
+    pub other_names: Vec<Box<str>>,
     /// When it times out, in milliseconds since 1970.
     pub end: Option<u64>,
     /// Whether that came before a signal.
@@ -55,6 +59,8 @@ pub struct SignalWait {
 pub struct WaitFor {
     /// Empty for a sleep.
     pub name: Box<str>,
+    /// Up to [`MAX_OTHER_NAMES`] further signals that end it.
+    pub other_names: Vec<Box<str>>,
     /// Up to [`MAX_AHEAD`] milliseconds.
     pub timeout: Option<u64>,
     /// From when that counts, in milliseconds since 1970.
@@ -64,7 +70,7 @@ pub struct WaitFor {
 impl Mailbox {
     /// Its wait, unless a signal or the timeout has ended that.
     pub fn open_wait(&self) -> Option<&SignalWait> {
-        let is_signalled = |wait: &SignalWait| self.signals.iter().any(|it| it.name == wait.name);
+        let is_signalled = |wait: &SignalWait| self.signals.iter().any(|it| wait.takes(it));
         self.wait.as_ref().filter(|wait| !wait.has_timed_out && !is_signalled(wait))
     }
 
@@ -78,7 +84,7 @@ impl Mailbox {
 
     /// Whether this signal would end its wait.
     pub(crate) fn is_ended_by(&self, signal: &Signal) -> bool {
-        self.open_wait().is_some_and(|wait| wait.name == signal.name)
+        self.open_wait().is_some_and(|wait| wait.takes(signal))
     }
 
     /// The bytes of its signals' texts and values.
@@ -93,7 +99,8 @@ impl Mailbox {
         write_maybe(self.wait.as_ref(), writer, |wait, writer| {
             text(&wait.name, writer);
             write_maybe(wait.end, writer, |end, writer| writer.varint(end));
-            writer.bool(wait.has_timed_out);
+            write_flags([wait.has_timed_out, !wait.other_names.is_empty()], writer);
+            write_names(&wait.other_names, writer);
         });
     }
 
@@ -102,9 +109,21 @@ impl Mailbox {
         let signals = (0..count).map(|_| Signal::decode(reader)).collect::<Result<_, _>>()?;
         let wait = maybe(reader, |reader| {
             let (name, end) = (read_text(reader, MAX_NAME)?, maybe(reader, Reader::varint)?);
-            Ok(SignalWait { name, end, has_timed_out: reader.bool()? })
+            let [has_timed_out, has_names] = flags(reader)?;
+            Ok(SignalWait { name, other_names: names(has_names, reader)?, end, has_timed_out })
         })?;
         Ok(Self { last, signals, wait })
+    }
+}
+
+impl SignalWait {
+    /// The names of the signals that end it.
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
+        std::iter::once(&self.name).chain(&self.other_names).map(|name| &**name)
+    }
+
+    fn takes(&self, signal: &Signal) -> bool {
+        self.names().any(|name| *name == *signal.name)
     }
 }
 
@@ -130,23 +149,41 @@ impl Signal {
 }
 
 impl WaitFor {
-    /// The wait that it begins.
-    pub(crate) fn begun(&self) -> SignalWait {
-        let end = self.timeout.map(|timeout| self.time + timeout);
-        SignalWait { name: self.name.clone(), end, has_timed_out: false }
+    /// The wait that it begins. One that has begun with the same first name keeps its timeout, also if that is over.
+    pub(crate) fn after(&self, begun: Option<SignalWait>) -> SignalWait {
+        let (end, has_timed_out) = match begun.filter(|it| it.name == self.name) {
+            Some(begun) => (begun.end, begun.has_timed_out),
+            None => (self.timeout.map(|timeout| self.time + timeout), false),
+        };
+        let (name, other_names) = (self.name.clone(), self.other_names.clone());
+        SignalWait { name, other_names, end, has_timed_out }
     }
 
     pub(super) fn encode(&self, writer: &mut Writer<'_>) {
         text(&self.name, writer);
-        write_maybe(self.timeout, writer, |timeout, writer| writer.varint(timeout));
+        write_flags([self.timeout.is_some(), !self.other_names.is_empty()], writer);
+        self.timeout.into_iter().for_each(|timeout| writer.varint(timeout));
+        write_names(&self.other_names, writer);
         writer.varint(self.time);
     }
 
     pub(super) fn decode(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
-        let (name, timeout) = (read_text(reader, MAX_NAME)?, maybe(reader, Reader::varint)?);
+        let (name, [has_timeout, has_names]) = (read_text(reader, MAX_NAME)?, flags(reader)?);
+        let timeout = has_timeout.then(|| reader.varint()).transpose()?;
         if timeout.map_or(name.is_empty(), |timeout| timeout > MAX_AHEAD) {
             return Err(Malformed("a wait is too long"));
         }
-        Ok(Self { name, timeout, time: time(reader)? })
+        Ok(Self { name, other_names: names(has_names, reader)?, timeout, time: time(reader)? })
     }
+}
+
+/// Writes nothing if there are none. A flag tells that.
+fn write_names(names: &[Box<str>], writer: &mut Writer<'_>) {
+    names.len().checked_sub(1).into_iter().for_each(|more| writer.count(more));
+    names.iter().for_each(|name| text(name, writer));
+}
+
+fn names(has_any: bool, reader: &mut Reader<'_>) -> Result<Vec<Box<str>>, Malformed> {
+    let count = if has_any { 1 + reader.count(MAX_OTHER_NAMES - 1)? } else { 0 };
+    (0..count).map(|_| name(reader)).collect()
 }

@@ -107,6 +107,8 @@ options! {
         key_window: u32, 12, V0_7, 1..=MAX_KEEP, "key_window" "is out of its range: 0 s to 366 days";
         /// Whether its task has a failure handler, also if its queue does not know that yet. It is true or absent.
         on_failure: bool, 13, V0_7, 1..=1, "on_failure" "is not true";
+        /// How long after the push of its first version it is due at the latest, in milliseconds.
+        max_delay: u64, 14, V0_7, 1..=MAX_AHEAD, "max_delay" "is out of its range: 1 ms to 366 days";
     }
 }
 
@@ -154,7 +156,13 @@ impl ItemOptions {
 
     /// When an item with this push time is due, if it waits for a time. All are milliseconds since 1970.
     pub fn due(&self, push_time: u64) -> Option<u64> {
-        self.due_time.or_else(|| Some(push_time.saturating_add(self.delay?)))
+        self.due_after(push_time, push_time)
+    }
+
+    /// The same for a version whose first one was pushed at `first_push`.
+    pub fn due_after(&self, first_push: u64, push_time: u64) -> Option<u64> {
+        let due = self.due_time.or_else(|| Some(push_time.saturating_add(self.delay?)))?;
+        Some(self.max_delay.map_or(due, |most| due.min(first_push.saturating_add(most))))
     }
 
     /// When an item with this push time expires, if it does.

@@ -12,8 +12,8 @@ use super::access::denial::Denial;
 use super::request::Violation;
 use super::shares::Crowded;
 use crate::model::operation::work::limits::{
-    MAX_ANNOTATION_BYTES, MAX_ANNOTATIONS, MAX_BODY, MAX_COPIES, MAX_QUOTAS, MAX_SCHEDULES,
-    MAX_SIGNAL_BYTES, MAX_SIGNALS, MAX_SUBSCRIPTIONS, MAX_TASKS,
+    MAX_ANNOTATION_BYTES, MAX_ANNOTATIONS, MAX_ARCHIVE, MAX_BODY, MAX_COPIES, MAX_QUOTAS,
+    MAX_SCHEDULES, MAX_SIGNAL_BYTES, MAX_SIGNALS, MAX_SUBSCRIPTIONS, MAX_TASKS,
 };
 use crate::model::operation::{Name, Objection, Rejection, RequestName, prefix_of};
 use crate::net::proto::Holder;
@@ -77,6 +77,8 @@ pub(super) enum Failure {
         /// Whether one of them may still come. Otherwise no replica has them, and the items are dead.
         is_late: bool,
     },
+    /// No replica has a piece of a job's archive.
+    ArchiveLost,
     /// The replica's own state has no queue of this name. Nothing was executed.
     QueueNotHere,
     /// A restart would remove a descendant whose failure handler, this job, can still run.
@@ -154,6 +156,16 @@ impl Failure {
         }
         Status::with_error_details(code, message, details)
     }
+}
+
+/// Adds an entry to the metadata of a failure's status.
+pub(super) fn with_metadata(status: &Status, key: &str, value: String) -> Status {
+    let mut details = status.get_error_details();
+    if let Some(mut info) = details.error_info().cloned() {
+        info.metadata.insert(key.to_owned(), value);
+        details.set_error_info(info.reason, info.domain, info.metadata);
+    }
+    Status::with_error_details(status.code(), status.message(), details)
 }
 
 fn row(failure: Failure) -> Row {
@@ -279,6 +291,12 @@ fn row(failure: Failure) -> Row {
             let message = format!("this replica cannot answer: {detail}; {}", in_words(sent));
             Row { code, reason, message, metadata }
         }
+        Failure::ArchiveLost => Row {
+            code: Code::DataLoss,
+            reason: "BODY_LOST",
+            message: "no replica has an intact copy of the job's saved steps: see `ftqueue check-bodies`".to_owned(),
+            metadata: vec![outcome(true)],
+        },
         Failure::QueueNotHere => Row {
             code: Code::NotFound,
             reason: "QUEUE_NOT_FOUND",
@@ -433,6 +451,11 @@ fn rejected(rejection: Rejection, sequence: u64, duplicate: bool) -> Row {
         Rejection::JobDead => {
             let message = "the job has failed, has expired or was cancelled, so it takes no signal: retry it first, unless a later job has done its work";
             (Code::FailedPrecondition, "JOB_DEAD", message.to_owned())
+        }
+        Rejection::ArchiveFull => {
+            metadata.push(("limit_bytes", MAX_ARCHIVE.to_string()));
+            let message = "the job's saved steps would exceed 64 MiB, or 2,000 appends: let a new job take over the rest of its work";
+            (Code::InvalidArgument, "ARCHIVE_FULL", message.to_owned())
         }
         Rejection::SignalsFull => {
             metadata.push(("limit", MAX_SIGNALS.to_string()));

@@ -131,6 +131,11 @@ fn every_failure() -> Vec<Expected> {
             "the job has failed, has expired or was cancelled, so it takes no signal: retry it first, unless a later job has done its work",
         ),
         (
+            rejected(Rejection::ArchiveFull),
+            (Code::InvalidArgument, "ARCHIVE_FULL", "limit_bytes=67108864 sequence=12"),
+        ),
+        (Failure::ArchiveLost, (Code::DataLoss, "BODY_LOST", "outcome=unknown")),
+        (
             rejected(Rejection::SignalsFull),
             (Code::ResourceExhausted, "SIGNALS_FULL", "limit=32 limit_bytes=32768 sequence=12"),
             "the job would have more than 32 unread signals, or more than 32768 bytes of them: wait until it has read some",

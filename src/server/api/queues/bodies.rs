@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use crate::model::operation::Operation;
 use crate::model::operation::work::{Content, Item, JobOp, Released};
+use crate::model::types::Stub;
 use crate::net::tasks;
 use crate::server::api::errors::Failure;
 use crate::server::runtime::{BodyStatus, Handle};
@@ -108,6 +109,23 @@ pub(super) async fn complete_results(
     }
 }
 
+/// Reads pieces of an archive.
+///
+/// # Errors
+/// If one did not arrive, or is lost. A job must never run with a gap in its saved steps.
+pub(super) async fn pieces(
+    replica: &Handle,
+    stubs: &[Stub],
+    left: Duration,
+) -> Result<Vec<Content>, Failure> {
+    let whole = |status| match status {
+        BodyStatus::Here(content) => Ok(content),
+        BodyStatus::Lost => Err(Failure::ArchiveLost),
+        _ => Err(Failure::BodyUnavailable { is_late: true }),
+    };
+    replica.find_bodies(stubs, left.min(TIMEOUT)).await.into_iter().map(whole).collect()
+}
+
 /// Takes the items that still lack their bodies out of a hand-out, and releases them. `remaining` is what [`complete`] said
 /// of them. Those whose bodies are lost become dead. In runs, the items behind a late one are released with it, so that their
 /// group stays in order.
@@ -166,7 +184,6 @@ fn take_incomplete(
 mod tests {
     use super::*;
     use crate::model::operation::work::{ItemOptions, State};
-    use crate::model::types::Stub;
 
     #[test]
     fn a_run_ends_before_a_late_body() {
@@ -196,6 +213,7 @@ mod tests {
                 waits_for: 0,
                 is_outdated: false,
                 dead_checkpoint: None,
+                dead_archive: 0,
             }
         };
         let handed_out = [("a", true), ("a", false), ("a", true), ("b", false), ("b", true)];

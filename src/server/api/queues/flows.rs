@@ -6,7 +6,7 @@ use super::request::Check;
 use super::signals;
 use crate::core::jobs::queue::{Lookup, Queues};
 use crate::model::operation::Name;
-use crate::model::operation::work::limits::{MAX_IDS, MAX_NAMES, MAX_SAVED};
+use crate::model::operation::work::limits::{MAX_APPEND, MAX_BODY, MAX_IDS, MAX_NAMES, MAX_SAVED};
 use crate::model::operation::work::{
     self, Batch, Cause, Children, Content, Item, JobOp, Progress, ResultPage, Save, Saved, Whose,
 };
@@ -30,9 +30,20 @@ impl Check {
             finished_step,
             wait_for,
             read_signal,
+            archive,
+            detached,
+            recovers,
         } = request;
         if version == 0 {
             self.wrong("version", "is 0, but versions rise from 1");
+        }
+        if archive.len() > MAX_APPEND {
+            self.wrong(
+                "archive",
+                format!("has {} bytes, but may have up to {MAX_APPEND}", archive.len()),
+            );
+        } else if !archive.is_empty() && (checkpoint.is_none() || !children.is_empty()) {
+            self.wrong("archive", "needs a checkpoint, and cannot have children");
         }
         self.count_batches("children", &children);
         let children = children.into_iter().enumerate().take(MAX_NAMES);
@@ -48,6 +59,9 @@ impl Check {
             finished_step,
             read_signal,
             wait_for: wait_for.map(|wait| self.wait_for(wait)),
+            archive: archive.chunks(MAX_BODY).take(2).map(Content::of_body).collect(),
+            is_detached: detached,
+            recovers,
         });
         self.within_size("children", save)
     }
@@ -118,6 +132,7 @@ pub(super) fn saved(saved: &Saved) -> proto::Saved {
         wait: saved.wait,
         signals: saved.mailbox.iter().flat_map(|it| &it.signals).map(signals::signal).collect(),
         wait_for: saved.mailbox.as_deref().and_then(signals::wait),
+        archive_bytes: saved.archive.bytes(),
     }
 }
 
@@ -138,6 +153,7 @@ pub(super) fn failure(death: work::Failure) -> proto::Failure {
         attempts,
         key,
         checkpoint: Vec::new(),
+        archive_bytes: 0,
     }
 }
 

@@ -68,14 +68,14 @@ fn explained(
         Obstacle::UndoesNotSet => (
             Reason::UndoesNotSet,
             format!(
-                "the failure handler of {job} has begun, and may have undone its saved steps: say if it does, by the task's option `undoes` \
+                "the failure handler of {job} has begun, or that job went on after a step's error, and may have undone its saved steps: say if it does, by the task's option `undoes` \
                  or by `ftqueue set {name} --undoes {task}=true` (or false), as it was when the handler ran; or {choose}"
             ),
         ),
         Obstacle::NotUndone => (
             Reason::NotUndone,
             format!(
-                "the work of {job} was not wholly undone, because a failure handler has failed, or a child was cancelled or removed: \
+                "the work of {job} was not wholly undone, because a failure handler has failed, a child was cancelled or removed, or it went on after a step's error: \
                  retry that handler first; or {choose}"
             ),
         ),

@@ -118,6 +118,11 @@ impl<'a> Reservation<'a> {
             .await
     }
 
+    /// Likewise for pieces of an archive.
+    pub(super) async fn for_pieces(&mut self, bytes: u64) -> Result<(), Failure> {
+        self.take(bytes as usize, true).await
+    }
+
     /// Reserves memory for one item that was found. Most are short, and need not wait.
     pub(super) async fn for_item(&mut self, item: &Item) -> Result<(), Failure> {
         self.take(bytes_of(item), true).await

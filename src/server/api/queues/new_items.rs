@@ -200,6 +200,8 @@ impl Check {
                 field("replace"),
                 "is set, but key is not: only a job with the same key is replaced",
             );
+        } else if item.max_delay.is_some() && !item.replace {
+            self.wrong(field("max_delay"), "is set, but replace is not: it limits a debounce");
         } else if !item.key_scope.is_empty() && item.key.is_empty() {
             self.wrong(field("key_scope"), "is set, but key is not: give both, or neither");
         } else if item.max_age.is_some() && item.ttl.is_some() {
@@ -227,6 +229,7 @@ fn options(item: &proto::NewItem, now: u64, topic: Option<&Arc<str>>) -> ItemOpt
         keep_key,
         key_window,
         on_failure,
+        max_delay,
         body: _,
         text: _,
         headers: _,
@@ -252,6 +255,7 @@ fn options(item: &proto::NewItem, now: u64, topic: Option<&Arc<str>>) -> ItemOpt
         keep_key: kept(keep_key),
         key_window: kept(key_window),
         on_failure: on_failure.then_some(true),
+        max_delay: max_delay.map(length),
     }
 }
 

@@ -36,13 +36,15 @@ pub(super) fn item(item: Item, as_text: bool) -> proto::Item {
         waits_for,
         is_outdated,
         dead_checkpoint,
+        dead_archive,
     } = item;
     let Flow { parent, saved, failure, life, .. } = flow.map(|flow| *flow).unwrap_or_default();
     let life = life.map_or(Life::NONE, |it| *it);
     let Past { first_time, move_time, source } = past.map(|past| *past).unwrap_or_default();
     let time = |time: u64| (time > 0).then(|| timestamp(time));
     let (options, push_time) = (content.options(), content.push_time());
-    let (due, removal) = (options.due(push_time), options.removal(push_time));
+    let due = options.due_after(life.first_push.unwrap_or(push_time), push_time);
+    let removal = options.removal(push_time);
     let time_left = match (state, due) {
         _ if life.is_blocked || life.retry.is_some() => None,
         (State::Delayed, _) if saved.as_deref().is_some_and(Saved::must_wait) => {
@@ -75,7 +77,11 @@ pub(super) fn item(item: Item, as_text: bool) -> proto::Item {
         state: state_of(state).into(),
         body_lost,
         group: text(options.group),
-        due_time: options.due_time.map(date).or_else(|| due.map(timestamp)),
+        due_time: options
+            .due_time
+            .filter(|it| due == Some(*it))
+            .map(date)
+            .or_else(|| due.map(timestamp)),
         priority: options.priority.unwrap_or(0),
         key: text(options.key),
         replace: options.replace.is_some(),
@@ -98,6 +104,7 @@ pub(super) fn item(item: Item, as_text: bool) -> proto::Item {
         parent: None,
         failure: failure.map(|it| proto::Failure {
             checkpoint: dead_checkpoint.map(|it| it.body().to_vec()).unwrap_or_default(),
+            archive_bytes: dead_archive,
             ..super::flows::failure(*it)
         }),
         key_scope: text(options.key_scope),
@@ -149,6 +156,7 @@ pub(super) fn schedule(queue: &str, schedule: &Schedule, as_text: bool) -> proto
             keep_key: options.keep_key.map(|it| duration(Duration::from_secs(it.into()))),
             key_window: options.key_window.map(|it| duration(Duration::from_secs(it.into()))),
             on_failure: options.on_failure.is_some(),
+            max_delay: options.max_delay.map(Duration::from_millis).map(duration),
         }),
         next_time: Some(date(crate::core::jobs::cron::next_time(schedule))),
         last_time: time(schedule.last_pushed()),

@@ -6,10 +6,10 @@ use super::QueuesService;
 use super::answered::{Answered, unanswerable};
 use super::request::Check;
 use super::scopes::is_of_task;
-use super::times::{length, now, timestamp};
+use super::times::{length, now, time, timestamp, until};
 use crate::core::jobs::queue::Queues;
 use crate::model::operation::Name;
-use crate::model::operation::work::limits::{MAX_AHEAD, MAX_SIGNAL};
+use crate::model::operation::work::limits::{MAX_AHEAD, MAX_OTHER_NAMES, MAX_SIGNAL};
 use crate::model::operation::work::{By, JobOp, JobReply, Mailbox, Signal, WaitFor};
 use crate::net::proto::signal_wait::State;
 use crate::net::proto::{
@@ -87,22 +87,34 @@ impl QueuesService {
 impl Check {
     pub(super) fn wait_for(
         &mut self,
-        proto::SignalWait { name, timeout, .. }: proto::SignalWait,
+        proto::SignalWait { name, timeout, end_time, other_names, state: _ }: proto::SignalWait,
     ) -> WaitFor {
-        const FIELD: &str = "wait_for.timeout";
+        let field = if end_time.is_some() { "wait_for.end_time" } else { "wait_for.timeout" };
         let name = self.optional_name("wait_for.name", name).unwrap_or_default();
-        let timeout = timeout.map(|it| length(it).unwrap_or(u64::MAX));
+        if other_names.len() > if name.is_empty() { 0 } else { MAX_OTHER_NAMES } {
+            self.wrong(
+                "wait_for.other_names",
+                format!("needs a name, and may have up to {MAX_OTHER_NAMES}"),
+            );
+        }
+        let other_names = other_names.into_iter().take(MAX_OTHER_NAMES);
+        let other_names = other_names.map(|it| self.name("wait_for.other_names", it)).collect();
+        if timeout.is_some() && end_time.is_some() {
+            self.wrong(field, "is set as well as timeout: give one of them");
+        }
+        let left = end_time.map(|it| if it.seconds < 0 { Some(0) } else { time(it).map(until) });
+        let timeout = timeout.map(length).or(left).map(|it| it.unwrap_or(u64::MAX));
         match timeout {
             None if name.is_empty() => {
-                self.wrong(FIELD, "is not set, but a wait without a name needs it")
+                self.wrong(field, "is not set, but a wait without a name needs it")
             }
             Some(timeout) if timeout > MAX_AHEAD => {
-                self.wrong(FIELD, "is out of its range: 0 s to 366 days")
+                self.wrong(field, "is out of its range: 0 s to 366 days")
             }
             _ => {}
         }
         // The replica sets the time, by the clocks of a majority.
-        WaitFor { name, timeout, time: 0 }
+        WaitFor { name, other_names, timeout, time: 0 }
     }
 }
 
@@ -119,5 +131,6 @@ pub(super) fn wait(mailbox: &Mailbox) -> Option<proto::SignalWait> {
         None => State::Signalled,
     };
     let (name, end_time) = (wait.name.to_string(), wait.end.map(timestamp));
-    Some(proto::SignalWait { name, timeout: None, end_time, state: state.into() })
+    let other_names = wait.other_names.iter().map(ToString::to_string).collect();
+    Some(proto::SignalWait { name, timeout: None, end_time, state: state.into(), other_names })
 }

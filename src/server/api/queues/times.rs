@@ -12,9 +12,15 @@ pub(super) static ADVANCED: AtomicU64 = AtomicU64::new(0);
 
 /// This machine's clock, or that of a test server, in milliseconds since 1970.
 pub(in crate::server::api) fn now() -> u64 {
-    if let Some(start) = TEST_START.get() {
-        return start + ADVANCED.load(Relaxed);
-    }
+    TEST_START.get().map_or_else(system_time, |start| start + ADVANCED.load(Relaxed))
+}
+
+/// The milliseconds until a time that a caller has named; 0 if it is over. A test's own clock goes on while the server's stands still.
+pub(super) fn until(time: u64) -> u64 {
+    time.saturating_sub(system_time() + ADVANCED.load(Relaxed))
+}
+
+fn system_time() -> u64 {
     let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     u64::try_from(since_1970.as_millis()).unwrap_or_default()
 }

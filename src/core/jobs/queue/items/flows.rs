@@ -9,7 +9,7 @@ use crate::core::jobs::packed::{Buffer, Pack, Table};
 use crate::core::jobs::queue::bodies::Bodies;
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::size::Size;
-use crate::model::operation::work::{Children, Content, Link, Mailbox};
+use crate::model::operation::work::{Archive, Children, Content, Link, Mailbox};
 use crate::model::types::Stub;
 
 /// In which field of [`Children`] a child counts.
@@ -85,7 +85,7 @@ pub(super) fn listed_as(text: &str, id: u64) -> u64 {
 }
 
 /// All of a record that [`Flows`] depends on. The default is that of a job outside flows, or outside the queue.
-#[derive(Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Clone, PartialEq, Eq, Default)]
 pub(super) struct Standing {
     child: Option<(Link, Fate)>,
     /// For a live child that waits for no signal, time or handler.
@@ -97,6 +97,7 @@ pub(super) struct Standing {
     /// When its wait for a signal times out.
     timeout: Option<u64>,
     checkpoint: Option<Stub>,
+    archive: Archive,
     /// For a failure handler: what its dead job is [`listed_as`].
     handles: Option<u64>,
     /// Whether it is a handler that workers have yet to finish.
@@ -130,6 +131,7 @@ impl Standing {
             is_busy_handler: record.is_busy_handler(),
             timeout: wait.map(|wait| wait.end.unwrap_or(u64::MAX)),
             checkpoint: flow.checkpoint().and_then(Content::stub),
+            archive: flow.saved.as_ref().map(|it| it.archive.clone()).unwrap_or_default(),
             handles: flow.failure.as_ref().map(|it| listed_as(&it.queue, it.id)),
             holds_key: record.held_key().map(|key| listed_as(key, 0)),
             is_behind_handler,
@@ -169,7 +171,7 @@ impl Flows {
     /// A job's record changes. If it leaves the queue, a child meets this `ending`.
     pub(super) fn shift(&mut self, id: u64, standings: [Option<Standing>; 2], ending: Fate) {
         let [before, after] = standings.map(Option::unwrap_or_default);
-        let both = [before, after];
+        let both = [&before, &after];
         shift_entry(&mut self.children, both.map(|it| Some((it.child?.0, id))), &());
         shift_entry(&mut self.timeouts, both.map(|it| Some((it.timeout?, id))), &());
         shift_entry(&mut self.handlers, both.map(|it| Some((it.handles?, !id))), &());
@@ -182,19 +184,23 @@ impl Flows {
         if before.child != after.child
             && let Some((parent, _)) = before.child.or(after.child)
         {
-            let [from, to] = [before, after].map(|it| it.child.map(|(_, fate)| fate));
+            let [from, to] = both.map(|it| it.child.map(|(_, fate)| fate));
             let shift = Shift::of(1, from, to.unwrap_or(ending));
             match self.shifts.last_mut() {
                 Some((last, sum)) if *last == parent => sum.add(shift),
                 _ => self.shifts.push((parent, shift)),
             }
         }
-        shift_entry(&mut self.saved, [before, after].map(|it| it.has_saved.then_some(id)), &());
-        shift_entry(&mut self.waiting, [before, after].map(|it| it.waits.then_some(id)), &());
+        shift_entry(&mut self.saved, both.map(|it| it.has_saved.then_some(id)), &());
+        shift_entry(&mut self.waiting, both.map(|it| it.waits.then_some(id)), &());
         shift_entry(&mut self.blocked, both.map(|it| it.is_blocked.then_some(id)), &());
         self.busy_handlers += u32::from(after.is_busy_handler);
         self.busy_handlers -= u32::from(before.is_busy_handler);
         self.freed.extend(before.checkpoint.filter(|stub| after.checkpoint != Some(*stub)));
+        // An archive only grows, or goes as a whole.
+        if before.archive.pieces().first() != after.archive.pieces().first() {
+            self.freed.extend(before.archive.pieces());
+        }
         if before.has_saved && !after.has_saved {
             self.results.abandon(id);
         }

@@ -460,6 +460,7 @@ impl ItemRecord {
             waits_for: 0,
             is_outdated: self.is_superseded(),
             dead_checkpoint: None,
+            dead_archive: 0,
         }
     }
 

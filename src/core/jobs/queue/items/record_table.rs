@@ -190,13 +190,12 @@ impl RecordTable {
         self.merged(from, ItemRecord::state, |row| row.state.for_callers(row.life()))
     }
 
-    /// The stubs of the long bodies and checkpoints.
+    /// The stubs of the long bodies, and of what jobs have saved.
     pub(in crate::core::jobs::queue) fn stubs(&self) -> impl Iterator<Item = Stub> {
-        let of_flow = |flow: Option<&Flow>| flow?.checkpoint()?.stub();
-        let of_record = move |record: &ItemRecord| [record.value.stub(), of_flow(record.flow())];
-        self.merged(0, of_record, move |row| [row.stub(), of_flow(row.flow.as_ref())])
-            .flat_map(|(_, stubs)| stubs)
-            .flatten()
+        let of_flow = |flow: Option<&Flow>| Vec::from_iter(flow.into_iter().flat_map(Flow::stubs));
+        let of_record = move |record: &ItemRecord| (record.value.stub(), of_flow(record.flow()));
+        self.merged(0, of_record, move |row| (row.stub(), of_flow(row.flow.as_ref())))
+            .flat_map(|(_, (body, saved))| body.into_iter().chain(saved))
     }
 
     fn merged<'a, T>(

@@ -14,15 +14,22 @@ pub(crate) enum Stall {
     Children,
 }
 
+const OTHER_CODE: &str = "waits for a worker with other code: ";
 /// What all libraries write: see docs/reference/task-convention.md.
 const TEXTS: [(Stall, &str); 4] = [
-    (Stall::OtherCode, "waits for a worker with other code: "),
+    (Stall::OtherCode, OTHER_CODE),
     (Stall::UnknownTask, "this worker has no task"),
     (Stall::Checkpoint, "no space for a checkpoint of"),
     (Stall::Children, "no child fits into"),
 ];
 
 impl Stall {
+    /// The error of a job that does not fit its worker's code, so that it shows as stalled.
+    pub(crate) fn of_other_code(error: &str) -> String {
+        let is_known = matches!(Self::of(error), Some(Self::OtherCode | Self::UnknownTask));
+        [if is_known { "" } else { OTHER_CODE }, error].concat()
+    }
+
     pub(in crate::core::jobs::queue) fn of(error: &str) -> Option<Self> {
         let leads = |text: &str| {
             let mut places = error.as_bytes().windows(text.len()).take(LEAD);

@@ -469,10 +469,10 @@ impl WorkState {
 fn shift_flows(
     flows: &mut Option<Box<Flows>>,
     id: u64,
-    standings @ [before, after]: [Option<Standing>; 2],
+    standings: [Option<Standing>; 2],
     ending: Fate,
 ) {
-    if before != after {
+    if standings[0] != standings[1] {
         flows.get_or_insert_default().shift(id, standings, ending);
     }
 }

@@ -10,7 +10,7 @@ use crate::model::operation::Name;
 use crate::model::operation::work::filter::{Death, Filter};
 use crate::model::operation::work::limits::{MAX_ANSWER, MAX_TOUCHED};
 use crate::model::operation::work::task::NO_TASK;
-use crate::model::operation::work::{Item, Link, State};
+use crate::model::operation::work::{Cause, Item, Link, State};
 
 /// How many blocked groups of a queue are compared.
 const BLOCKED: usize = 16;
@@ -114,6 +114,16 @@ impl Queues {
     /// One item with its checkpoint, which [`Self::find_items`] leaves out.
     pub(crate) fn whole_item(&self, name: &Name, id: u64) -> Option<Item> {
         self.named(name)?.item(id, self.clock)
+    }
+
+    /// Why a dead job or a dead letter has died.
+    pub(crate) fn cause_of(&self, name: &Name, id: u64) -> Option<Cause> {
+        self.named(name)?.record(id)?.cause()
+    }
+
+    /// Every later job of a queue has this id or a higher one; 0 if there is no such queue.
+    pub(crate) fn next_id_of(&self, name: &Name) -> u64 {
+        self.named(name).map_or(0, |it| it.ready().next_id())
     }
 
     /// Whether [`Filter::allows_content`] can still refuse one of the items that were just found.

@@ -7,7 +7,7 @@ use crate::core::jobs::queue::items::scopes::Key;
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::Name;
 use crate::model::operation::work::limits::MAX_TOUCHED;
-use crate::model::operation::work::{By, Cause, Item, KeyStatus, Link, Settings, State};
+use crate::model::operation::work::{Archive, By, Cause, Item, KeyStatus, Link, Settings, State};
 
 /// A job that a caller names by an id or a key.
 pub(crate) struct Named {
@@ -76,6 +76,18 @@ impl Queues {
     pub(crate) fn job_of_lease(&self, lease: u64) -> Option<Item> {
         let (queue, id) = self.leases.get(lease)?;
         self.queues.get(&queue)?.item(id, self.clock)
+    }
+
+    /// The archive of the job whose lease counts, or of the dead job that it handles.
+    pub(crate) fn archive_of(&self, lease: u64, of_failure: bool) -> Option<Archive> {
+        let (queue, id) = self.leases.get(lease)?;
+        let queue = self.queues.get(&queue)?;
+        queue.record(id).filter(|it| it.is_claimed_by(lease))?;
+        let own = || Some(queue.item(id, self.clock)?.flow?.saved?.archive);
+        Some(
+            if of_failure { queue.dead_steps(id).map(|it| it.1) } else { own() }
+                .unwrap_or_default(),
+        )
     }
 
     /// Whether the job with this lease was cancelled, and its worker has not said that it has stopped.

@@ -169,8 +169,8 @@ impl Queues {
                     }
                     continue;
                 }
-                let dead_checkpoint =
-                    (!now.is_frozen()).then(|| queue.dead_checkpoint(first)).flatten();
+                let (dead_checkpoint, archive) =
+                    (!now.is_frozen()).then(|| queue.dead_steps(first)).flatten().unzip();
                 batch.bytes += offer.bytes + dead_checkpoint.as_ref().map_or(0, Content::full_len);
                 batch.bytes +=
                     queue.if_saved(first, |it| Some(it.flow()?.delivered_len())).unwrap_or(0);
@@ -183,7 +183,8 @@ impl Queues {
                 leases.insert(item.lease, (id, first));
                 recorder.of_item(EventKind::HandedOut, queue, first);
                 let max_attempts = queue.work().map(|it| it.most_attempts(queue.ready(), first));
-                batch.items.push(Item { max_attempts, dead_checkpoint, ..item });
+                let dead_archive = archive.map_or(0, |it| it.bytes());
+                batch.items.push(Item { max_attempts, dead_checkpoint, dead_archive, ..item });
                 if batch.runs && run.is_none() {
                     run = queue.run_begun_by(first);
                 }

@@ -275,8 +275,8 @@ impl Queues {
         let saves_runs = self.admission().saves_runs();
         self.change(from, |queue, shared| {
             for (Moving { id, arriving, .. }, new_id) in moving.iter().zip(first..) {
-                // The record that leaves frees its checkpoint, so the new one must hold that before.
-                if let Some(stub) = arriving.flow().and_then(|flow| flow.checkpoint()?.stub()) {
+                // The record that leaves frees what it has saved, so the new one must hold that before.
+                for stub in arriving.flow().into_iter().flat_map(|flow| flow.stubs()) {
                     shared.bodies.note_live(stub);
                 }
                 shared.recorder.moving(queue, *id, (new_id, &name));

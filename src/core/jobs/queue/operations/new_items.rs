@@ -103,6 +103,17 @@ impl NewItem<'_> {
         self.verdict == Verdict::Skipped
     }
 
+    /// Its `max_delay` counts from the push of the first version that has not run.
+    fn inherit_delay(&mut self, first_push: u64) {
+        let options = self.pushed.numeric_options();
+        if let Some((details, due)) = self.options.as_mut().filter(|_| options.max_delay.is_some())
+        {
+            *due = options.due_after(first_push, self.pushed.push_time());
+            let life = Life { first_push: Some(first_push), ..Life::NONE };
+            details.flow.get_or_insert_default().life = Some(Box::new(life));
+        }
+    }
+
     /// Its key, and whether it has the option `replace`.
     pub(super) fn key(&self) -> Option<(Key, bool)> {
         let (details, _) = self.options.as_ref()?;
@@ -247,6 +258,13 @@ impl Queues {
             }
             () => Verdict::Skipped,
         };
+        if let Verdict::Replaces(old) = item.verdict
+            && let Some(old) = queue.record(old)
+        {
+            item.inherit_delay(
+                old.life().first_push.unwrap_or_else(|| old.value.content().push_time()),
+            );
+        }
         item
     }
 }

@@ -1,6 +1,7 @@
 //! A running job saves its place, starts children, and waits for them or for a signal.
 
 use super::new_items::Target;
+use super::store::{Plan, Refusal};
 use crate::core::jobs::queue::admission::arrivals::{Beside, Leeway};
 use crate::core::jobs::queue::admission::flows::{Spawner, Stage};
 use crate::core::jobs::queue::items::StoredQueue;
@@ -12,35 +13,60 @@ use crate::model::operation::Rejection;
 use crate::model::operation::work::job_event::EventKind;
 use crate::model::operation::work::limits::MAX_TOUCHED;
 use crate::model::operation::work::{Children, Content, JobReply, Link, Save, Saved};
-use crate::model::types::Level;
+use crate::model::types::{Level, Stub};
 
 const LOST: Rejection = Rejection::LeaseLost { place: 0 };
 
+/// A save that has passed all checks.
+struct Judged<'a> {
+    job: Link,
+    after: Saved,
+    /// Its checkpoint if that is long, and the pieces of its archive.
+    long_bodies: Vec<(Stub, Content)>,
+    /// How many results it drops.
+    dropped: usize,
+    plan: Option<Plan<'a>>,
+}
+
 impl Queues {
-    /// See [`Save`].
-    pub(super) fn save(&mut self, save: &Save) -> Result<JobReply, Rejection> {
+    /// How many of the first children of a save would be stored now, if it had only those.
+    pub(crate) fn children_that_fit(&self, save: &Save) -> usize {
+        let counts = Vec::from_iter(1..=save.children.iter().map(|it| it.items.len()).sum());
+        counts.partition_point(|count: &usize| {
+            let (mut part, mut left) = (save.clone(), *count);
+            part.children.retain_mut(|batch| {
+                batch.items.truncate(left);
+                left -= batch.items.len();
+                !batch.items.is_empty()
+            });
+            self.judge_save(&part).is_ok()
+        })
+    }
+
+    fn judge_save<'a>(&self, save: &'a Save) -> Result<Judged<'a>, Refusal> {
         let (job, queue, record) = self.last_leased(save.lease).ok_or(LOST)?;
         let before = record.saved();
-        if before.is_some_and(|it| (it.lease, it.version) == (save.lease, save.version)) {
-            return Ok(JobReply::Saved(Box::new(record.children().unwrap_or_default()), true));
-        }
         if !record.is_claimed_by(save.lease) {
-            return Err(LOST);
+            return Err(LOST.into());
         }
         let version = before.map_or(0, |saved| saved.version);
         if version.checked_add(1) != Some(save.version) {
-            return Err(Rejection::WrongVersion { saved: version });
+            return Err(Rejection::WrongVersion { saved: version }.into());
         }
 
         let mut last_body = self.bodies.last();
         let checkpoint = save.checkpoint.as_ref().map(|it| self.reduce(it, &mut last_body));
         let long_body = checkpoint.as_ref().and_then(Content::stub).zip(save.checkpoint.clone());
+        let pieces = (last_body + 1..).zip(&save.archive).map(|(n, it)| Stub::of(n, it.bytes()));
+        let pieces = Vec::from_iter(pieces);
+        last_body += pieces.len() as u64;
         let mut after = before.cloned().unwrap_or_default();
         // Progress and a wait for children forge nothing, so a dead letter can still take its checkpoint home.
         let writes = checkpoint.is_some() || !save.children.is_empty() || save.uses_signals();
         if self.level >= Level::V0_6 && (writes || before.is_none()) {
             after.settle_in(job.queue);
         }
+        after.archive = after.archive.with(&pieces).ok_or(Rejection::ArchiveFull)?;
         let after = saved_by(save, checkpoint, after);
         let (dropped, of_results) = queue.results_through(job.id, save.drop_results_through);
         let comes = Size::of_saved(&after) + queue.size_of_first_flow();
@@ -57,7 +83,7 @@ impl Queues {
             && matches!(&*save.children, [it] if it.items.len() == 1 && self.find(&it.queue) == Some(job.queue));
         let leeway = Leeway::of(true, is_stuck, self.level);
         let children = (0..).zip(&save.children).map(|(place, batch)| Target {
-            parent: Some(job),
+            parent: save.spawns().then_some(job),
             leeway,
             ..Target::of(place, &batch.queue, &batch.items)
         });
@@ -66,12 +92,24 @@ impl Queues {
         let spawner = Some(Spawner { job, is_child, is_parent, holds_up_group, live });
         let beside = Beside { more, less, queues: vec![job.queue], spawner };
         let plan =
-            (!save.children.is_empty()).then(|| self.plan(&[], children, last_body, &beside));
-        let plan = plan.transpose()?;
+            (!save.children.is_empty()).then(|| self.try_plan(&[], children, last_body, &beside));
+        let pieces = pieces.into_iter().zip(save.archive.iter().cloned());
+        let long_bodies = long_body.into_iter().chain(pieces).collect();
+        Ok(Judged { job, after, long_bodies, dropped, plan: plan.transpose()? })
+    }
+
+    /// See [`Save`].
+    pub(super) fn save(&mut self, save: &Save) -> Result<JobReply, Rejection> {
+        let (.., record) = self.last_leased(save.lease).ok_or(LOST)?;
+        if record.saved().is_some_and(|it| (it.lease, it.version) == (save.lease, save.version)) {
+            return Ok(JobReply::Saved(Box::new(record.children().unwrap_or_default()), true));
+        }
+        let Judged { job, after, long_bodies, dropped, plan } =
+            self.judge_save(save).map_err(|it| self.note_refusal(it, &[]))?;
 
         // The job is a parent before its children come, so that none of them can replace it.
         self.change(job.queue, |queue, shared| {
-            long_body.into_iter().for_each(|(stub, body)| shared.bodies.add(stub, body));
+            long_bodies.into_iter().for_each(|(stub, body)| shared.bodies.add(stub, body));
             queue.with_work(|work, ready| {
                 work.change(ready, job.id, |record| {
                     keep(record, save, &after);
@@ -133,7 +171,7 @@ fn saved_by(save: &Save, checkpoint: Option<Content>, mut before: Saved) -> Save
     }
     if let Some(new) = &save.wait_for {
         let wait = &mut before.mailbox.get_or_insert_default().wait;
-        *wait = wait.take().filter(|wait| wait.name == new.name).or_else(|| Some(new.begun()));
+        *wait = Some(new.after(wait.take()));
     }
     Saved {
         version: save.version,
@@ -141,7 +179,8 @@ fn saved_by(save: &Save, checkpoint: Option<Content>, mut before: Saved) -> Save
         checkpoint: checkpoint.or(before.checkpoint),
         progress: save.progress.or(before.progress),
         wait: save.wait,
-        children: before.children.or_else(|| save.children.first().map(|_| Children::default())),
+        children: before.children.or_else(|| save.spawns().then(Children::default)),
+        has_recovered: before.has_recovered || save.recovers,
         allows_siblings: before.allows_siblings || save.allow_siblings,
         ..before
     }
@@ -166,7 +205,7 @@ fn keep(record: &mut ItemRecord, save: &Save, saved: &Saved) {
 fn note_progress(record: &mut ItemRecord, save: &Save) {
     let goes_on = save.finished_step || save.wait == Some(0) || save.uses_signals();
     record.change_life(|life| {
-        life.has_just_spawned = !goes_on && (life.has_just_spawned || !save.children.is_empty());
+        life.has_just_spawned = !goes_on && (life.has_just_spawned || save.spawns());
         life.gives_up_at = if goes_on { 0 } else { life.gives_up_at };
     });
 }

@@ -46,6 +46,21 @@ pub(super) struct Plan<'a> {
     needed: u64,
 }
 
+/// Why a call is refused, and what the figures of its queues count for that.
+pub(super) struct Refusal {
+    rejection: Rejection,
+    /// Whether a queue's limit or a quota holds up the jobs that it acks.
+    holds_up: bool,
+    /// The queue that is at its limit, and how many jobs were for it.
+    refused: Option<(QueueId, u64)>,
+}
+
+impl From<Rejection> for Refusal {
+    fn from(rejection: Rejection) -> Self {
+        Self { rejection, holds_up: false, refused: None }
+    }
+}
+
 /// What a call has stored.
 #[derive(Default)]
 pub(super) struct Outcome {
@@ -90,6 +105,24 @@ impl Queues {
         last_body: u64,
         beside: &Beside,
     ) -> Result<Plan<'a>, Rejection> {
+        self.try_plan(acks, targets, last_body, beside).map_err(|it| self.note_refusal(it, acks))
+    }
+
+    pub(super) fn note_refusal(&mut self, refusal: Refusal, acks: &[Acked]) -> Rejection {
+        let Refusal { rejection, holds_up, refused } = refusal;
+        refused.into_iter().for_each(|(id, count)| self.note(id, |it| it.refused += count));
+        acks.iter().filter(|_| holds_up).for_each(|it| self.note(it.queue, |it| it.held_up += 1));
+        rejection
+    }
+
+    /// The same as a dry run, whose refusal counts in no figure.
+    pub(super) fn try_plan<'a>(
+        &self,
+        acks: &[Acked],
+        targets: impl Iterator<Item = Target<'a>>,
+        last_body: u64,
+        beside: &Beside,
+    ) -> Result<Plan<'a>, Refusal> {
         let mut leaving =
             Vec::from_iter(acks.iter().map(|it| (it.queue, Load { items: 1, size: it.freed })));
         let batches = self.judge_keys(targets, acks);
@@ -113,11 +146,13 @@ impl Queues {
         let arrivals =
             plan.iter().filter(|it| it.new.target.parent.is_none()).map(Planned::arrival);
         let fits = self.check_queues(&plan, &leaving).and_then(|()| {
-            self.admission().admit_to_quotas(arrivals, acks.iter().map(|it| it.queue), &leaving)
+            Ok(self.admission().admit_to_quotas(
+                arrivals,
+                acks.iter().map(|it| it.queue),
+                &leaving,
+            )?)
         });
-        fits.inspect_err(|_| {
-            acks.iter().for_each(|it| self.note(it.queue, |events| events.held_up += 1));
-        })?;
+        fits.map_err(|refusal| Refusal { holds_up: true, ..refusal })?;
         leaving.extend(beside.less.map(|(queue, size)| (queue, Load { items: 0, size })));
         let targets = Vec::from_iter(plan.iter().filter_map(|batch| batch.new.queue));
         let new = plan.iter().filter(|it| it.new.queue.is_none()).map(|it| it.new.target.name);
@@ -254,10 +289,10 @@ impl Queues {
     }
 
     fn check_queues(
-        &mut self,
+        &self,
         plan: &[Planned<'_>],
         leaving: &[(QueueId, Load)],
-    ) -> Result<(), Rejection> {
+    ) -> Result<(), Refusal> {
         let limited = |batch: &Planned<'_>| {
             let found = self.queues.get_key_value(&batch.new.queue?);
             found.filter(|(_, it)| it.settings().max_items > 0 || it.settings().max_bytes > 0)
@@ -279,10 +314,8 @@ impl Queues {
             Some((*id, comes, admitted.err()?))
         });
         let Some((id, comes, refusal)) = refused else { return Ok(()) };
-        if !plan.iter().any(|batch| batch.new.target.is_lossy) {
-            self.note(id, |events| events.refused += comes.items);
-        }
-        Err(refusal)
+        let is_lossy = plan.iter().any(|batch| batch.new.target.is_lossy);
+        Err(Refusal { refused: (!is_lossy).then_some((id, comes.items)), ..refusal.into() })
     }
 
     /// What a batch's queue takes more besides the items: all of it if it is new, or its tables for the first jobs.

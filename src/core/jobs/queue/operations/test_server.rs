@@ -258,12 +258,13 @@ impl Queues {
         let (lease, now) = (Lease { number, seconds: None, worker: None, time: 0 }, self.now());
         let mut taken = None;
         self.serve(id, |queue, shared| {
-            let dead_checkpoint = queue.dead_checkpoint(job);
+            let (dead_checkpoint, archive) = queue.dead_steps(job).unzip();
+            let dead_archive = archive.map_or(0, |it| it.bytes());
             let item = queue.hand_out(job, &lease, now, shared.leases)?;
             shared.leases.insert(number, (id, job));
             shared.recorder.ledger.as_mut()?.end_turn(&queue.name, job);
             let max_attempts = queue.work().map(|work| work.most_attempts(queue.ready(), job));
-            taken.replace(Item { max_attempts, dead_checkpoint, ..item })
+            taken.replace(Item { max_attempts, dead_checkpoint, dead_archive, ..item })
         });
         self.last_lease = number;
         self.go_on();

@@ -90,6 +90,7 @@ fn encode_result(result: Result<CachedReply, Rejection>, writer: &mut Writer<'_>
             | Rejection::KeyAmbiguous
             | Rejection::JobDead
             | Rejection::SignalsFull
+            | Rejection::ArchiveFull
             | Rejection::AnnotationsFull
             | Rejection::ItemNotFound
             | Rejection::QuotasFull

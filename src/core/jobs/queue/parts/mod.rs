@@ -104,7 +104,7 @@ const FULL: usize = 64 << 10;
 pub(crate) const MAX_STATE_PART: usize = {
     let integers = 1 + (INTEGERS_OF_PART + 2) * MAX_VARINT_LEN;
     let record = MAX_CONTENT + MAX_SAVED + MAX_ERROR + 2 * MAX_NAME + 40 * MAX_VARINT_LEN;
-    // A mailbox and a failure together are shorter than a checkpoint.
+    // A mailbox and a failure together are shorter than a checkpoint. So is an archive, beside which a checkpoint has a stub.
     let contents = FULL + record + MAX_SAVED;
     if integers > contents { integers } else { contents }
 };

@@ -813,6 +813,7 @@ impl Line {
             waits_for: 0,
             is_outdated: item.is_superseded,
             dead_checkpoint: None,
+            dead_archive: 0,
         }
     }
 

@@ -177,6 +177,7 @@ impl ItemRecord {
     pub(in crate::core::jobs::queue) fn forget_steps(&mut self) {
         self.change_saved(|saved| {
             (saved.checkpoint, saved.progress, saved.wait) = (None, None, None);
+            (saved.archive, saved.has_recovered) = Default::default();
             (saved.children, saved.allows_siblings, saved.has_waited) = (None, false, false);
             saved.mailbox.iter_mut().for_each(|it| it.wait = None);
         });

@@ -10,7 +10,7 @@ use crate::core::jobs::queue::items::value::Value;
 use crate::core::jobs::queue::items::work_state::WorkState;
 use crate::model::operation::Name;
 use crate::model::operation::work::limits::MAX_HANDLED;
-use crate::model::operation::work::{Content, Failure, Handled, OTHER_TASKS};
+use crate::model::operation::work::{Archive, Content, Failure, Handled, OTHER_TASKS};
 
 /// How many of a job's newest handlers are looked at. Release 0.6.0 kept the failed one of each death.
 const MOST_HANDLERS: usize = 16;
@@ -152,12 +152,16 @@ impl StoredQueue {
         });
     }
 
-    /// The checkpoint of the job that this one handles. That job stays until its handler has ended, so this needs no copy.
-    pub(in crate::core::jobs::queue) fn dead_checkpoint(&self, handler: u64) -> Option<Content> {
+    /// The checkpoint and the archive of the job that this one handles. That job stays until its handler has ended, so this needs no copy.
+    pub(in crate::core::jobs::queue) fn dead_steps(
+        &self,
+        handler: u64,
+    ) -> Option<(Content, Archive)> {
         self.flows().filter(|flows| flows.busy_handlers > 0)?;
         let record = self.record(handler)?;
         let failure = record.failure().filter(|it| Name::from(&*it.queue) == self.name)?;
         let dead = self.record(failure.id).filter(|it| it.is_dead())?;
-        dead.saved().filter(|it| it.home.is_none_or(|home| home.is_trusted))?.checkpoint.clone()
+        let saved = dead.saved().filter(|it| it.home.is_none_or(|home| home.is_trusted))?;
+        Some((saved.checkpoint.clone()?, saved.archive.clone()))
     }
 }

@@ -220,7 +220,16 @@ impl Queues {
             (Some(then), Some(now)) if then != now => None,
             (then, now) => then.or(now),
         };
-        match (home.handled(died_as, record, has_handler), undoes) {
+        let handler = match home.handled(died_as, record, has_handler) {
+            // Its own code may have undone some steps, and nothing tells whether it has finished that.
+            Handled::Unknown | Handled::Absent
+                if record.saved().is_some_and(|it| it.has_recovered) =>
+            {
+                Handled::Failed
+            }
+            handler => handler,
+        };
+        match (handler, undoes) {
             (Handled::Unknown | Handled::Absent, _) | (_, Some(false)) => Ok(Start::Resume),
             (handler, Some(true)) if record.was_undone(handler) => Ok(Start::Restart),
             // Only now, because one choice covers many jobs, and nothing is left of the steps that were undone.

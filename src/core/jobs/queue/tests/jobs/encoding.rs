@@ -47,6 +47,7 @@ fn random_work(random: &mut Random) -> JobOp {
         34 => {
             let wait_for = lease(random).map(|it| WaitFor {
                 name: name(random),
+                other_names: (0..random.below(8)).map(|_| name(random)).collect(),
                 timeout: Some(it.into()),
                 time: 9,
             });
@@ -57,6 +58,9 @@ fn random_work(random: &mut Random) -> JobOp {
                 finished_step,
                 read_signal,
                 wait_for,
+                archive: vec![Content::of_body(b"piece"); random.index(3)],
+                is_detached: random.below(2) == 0,
+                recovers: random.below(2) == 0,
                 ..Save::default()
             })
         }

@@ -35,6 +35,7 @@ mod released;
 mod room;
 mod rules;
 mod runs;
+mod saves;
 mod scopes;
 mod shares;
 mod signals;

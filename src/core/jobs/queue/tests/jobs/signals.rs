@@ -24,7 +24,8 @@ pub(super) fn send(
 }
 
 pub(super) fn wait_for(queues: &mut Queues, lease: u64, name: &str) {
-    let wait_for = Some(WaitFor { name: name.into(), timeout: None, time: NOW });
+    let wait_for =
+        Some(WaitFor { other_names: Vec::new(), name: name.into(), timeout: None, time: NOW });
     call(queues, JobOp::Save(Save { wait_for, ..checkpoint(lease, 1, 9) })).unwrap();
 }
 
@@ -55,7 +56,12 @@ fn a_retry_of_dead_jobs_that_names_one_twice_leaves_it_asleep() {
     let mut queues = lean_at(Level::V0_6, 1 << 30);
     push(&mut queues, "q", &["order"]);
     let save = checkpoint(receive(&mut queues, "q", 1, None)[0].lease, 1, 9);
-    let wait_for = Some(WaitFor { name: "".into(), timeout: Some(60_000), time: NOW });
+    let wait_for = Some(WaitFor {
+        other_names: Vec::new(),
+        name: "".into(),
+        timeout: Some(60_000),
+        time: NOW,
+    });
     call(&mut queues, JobOp::Save(Save { wait_for, ..save })).unwrap();
     for (action, state) in
         [(ItemAction::Cancel, State::Delayed), (ItemAction::RetryNow, State::Dead)]

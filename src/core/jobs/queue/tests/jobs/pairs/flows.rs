@@ -59,8 +59,12 @@ impl Story {
 
     /// With an empty name, job 1 sleeps for a millisecond.
     pub(super) fn wait_for(&mut self, name: &str) -> &mut Self {
-        let wait =
-            WaitFor { name: name.into(), timeout: name.is_empty().then_some(1), time: self.now };
+        let wait = WaitFor {
+            other_names: Vec::new(),
+            name: name.into(),
+            timeout: name.is_empty().then_some(1),
+            time: self.now,
+        };
         self.save(Save { wait_for: Some(wait), read_signal: 9, ..Default::default() })
     }
 
