@@ -109,7 +109,10 @@ pub(crate) struct Called<T = Answer> {
 
 impl<A> Called<A> {
     /// Converts the answer to its operation's type.
-    fn typed<T>(self, read: impl FnOnce(A) -> Option<T>) -> Result<Answered<T>, CallError> {
+    pub(crate) fn typed<T>(
+        self,
+        read: impl FnOnce(A) -> Option<T>,
+    ) -> Result<Answered<T>, CallError> {
         let Self { location, request, result } = self;
         let typed = result.and_then(|Answered { answer, sequence, duplicate }| {
             let answer = read(answer)

@@ -132,7 +132,7 @@ pub struct Selection {
     /// The first lease after the search began; 0 without a search.
     next_lease: u64,
     /// Whether a retry leaves out cancelled and expired jobs.
-    pub(crate) failed_only: bool,
+    failed_only: bool,
     pub(super) mode: proto::RetryMode,
 }
 
@@ -146,11 +146,6 @@ impl Selection {
     /// The jobs' ids, rising.
     pub fn ids(&self) -> &[u64] {
         &self.ids
-    }
-
-    /// Leaves these jobs out.
-    pub(crate) fn leave_out(&mut self, others: &Self) {
-        self.ids.retain(|id| others.ids.binary_search(id).is_err());
     }
 }
 

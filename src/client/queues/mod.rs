@@ -1,6 +1,7 @@
 //! Work queues: the calls of `ftqueue.v1.Queues`, with the same tries, names and timeouts as the others.
 
 mod ages;
+mod bulk;
 mod causes;
 mod commit;
 mod find;

@@ -37,9 +37,31 @@ impl Client {
         queue: &str,
         to: Option<&str>,
         most: Option<u64>,
-        progress: impl FnMut(Moved),
+        mut progress: impl FnMut(Moved),
     ) -> Result<Moved, CallError> {
-        self.move_pages(queue, to, (most, false), progress).await
+        let waiting = self.get_queue(queue).await?.answer.ready;
+        let left = |Moved { moved, stayed }| {
+            let wanted = most.unwrap_or(u64::MAX).saturating_sub(moved);
+            waiting.saturating_sub(moved + stayed).min(wanted)
+        };
+        let (queue, to_queue) = (queue.to_owned(), to.unwrap_or_default().to_owned());
+        let mut request = MoveItemsRequest { queue, to_queue, ..Default::default() };
+        let mut counts = Moved::default();
+        // An empty queue gets one call too, which reports a missing target or right.
+        loop {
+            let size = left(counts).clamp(1, MAX_TOUCHED as u64);
+            request.page_size = size.try_into().unwrap_or(1);
+            let step = Step { request: request.clone(), takes_all: most.is_none() };
+            let page = self.call(step).await.typed(Some)?.answer;
+            self.note_skipped(page.skipped, page.left_dead);
+            counts.moved += u64::from(page.moved);
+            counts.stayed += u64::from(page.stayed);
+            progress(counts);
+            request.page_token = page.next_page_token;
+            if request.page_token.is_empty() || left(counts) == 0 {
+                return Ok(counts);
+            }
+        }
     }
 
     /// The same for selected jobs that are ready or delayed. A delayed job keeps the time until which it waits.
@@ -70,40 +92,6 @@ impl Client {
             progress(counts);
         }
         Ok(counts)
-    }
-
-    /// [`Self::move_jobs`], which can take delayed jobs too.
-    pub(crate) async fn move_pages(
-        &self,
-        queue: &str,
-        to: Option<&str>,
-        (most, with_delayed): (Option<u64>, bool),
-        mut progress: impl FnMut(Moved),
-    ) -> Result<Moved, CallError> {
-        let found = self.get_queue(queue).await?.answer;
-        let waiting = found.ready + if with_delayed { found.delayed } else { 0 };
-        let left = |Moved { moved, stayed }| {
-            let wanted = most.unwrap_or(u64::MAX).saturating_sub(moved);
-            waiting.saturating_sub(moved + stayed).min(wanted)
-        };
-        let (queue, to_queue) = (queue.to_owned(), to.unwrap_or_default().to_owned());
-        let mut request = MoveItemsRequest { queue, to_queue, with_delayed, ..Default::default() };
-        let mut counts = Moved::default();
-        // An empty queue gets one call too, which reports a missing target or right.
-        loop {
-            let size = left(counts).clamp(1, MAX_TOUCHED as u64);
-            request.page_size = size.try_into().unwrap_or(1);
-            let step = Step { request: request.clone(), takes_all: most.is_none() };
-            let page = self.call(step).await.typed(Some)?.answer;
-            self.note_skipped(page.skipped, page.left_dead);
-            counts.moved += u64::from(page.moved);
-            counts.stayed += u64::from(page.stayed);
-            progress(counts);
-            request.page_token = page.next_page_token;
-            if request.page_token.is_empty() || left(counts) == 0 {
-                return Ok(counts);
-            }
-        }
     }
 }
 

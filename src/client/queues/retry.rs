@@ -3,11 +3,12 @@
 use std::fmt;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use super::{Change, Filter, ItemState, QueueInfo};
+use super::QueueInfo;
 use crate::client::{CallError, Client};
 use crate::model::operation::work::limits::MAX_TOUCHED;
+use crate::net::proto::change_jobs_request::Change;
 use crate::net::proto::left_dead::Reason;
-use crate::net::proto::{self, RetryItemsRequest};
+use crate::net::proto::{self, ChangeJobsRequest, RetryItemsRequest};
 
 const PAGE: u32 = MAX_TOUCHED as u32;
 
@@ -103,9 +104,6 @@ impl Client {
     /// Retries all failed jobs of a queue, each with its flow, and gives their number. Cancelled and expired jobs stay dead,
     /// and so does one that dies again meanwhile. After each step, `progress` gets the number so far.
     ///
-    /// More than 1,000 jobs are searched first, which needs the permission `read`. Without it, one that dies again can be
-    /// retried instead of another.
-    ///
     /// # Errors
     /// A [`CallError`]; its reason is `QUEUE_NOT_FOUND` if there is no such queue. What earlier steps did stays.
     pub async fn retry_all(
@@ -113,28 +111,12 @@ impl Client {
         queue: &str,
         mut progress: impl FnMut(u64),
     ) -> Result<u64, CallError> {
-        let dead = self.describe_queue(queue).await?.map_or(0, |it| it.dead);
-        let calls = dead.div_ceil(PAGE.into()).max(1);
-        // A second `RetryItems` would take those of the first that have died again.
-        if calls > 1 {
-            match self.select_jobs(queue, &Filter::default().state(ItemState::Dead)).await {
-                Err(error) if error.reason() == "RIGHT_MISSING" => {}
-                found => {
-                    let note = |(_, retried)| progress(retried);
-                    return self.change_jobs(queue, Change::Retry, &found?, note).await;
-                }
-            }
-        }
-        let mut retried = 0;
-        for _ in 0..calls {
-            let more = self.retry_some(queue, &[]).await?;
-            retried += u64::from(more);
-            progress(retried);
-            if more == 0 {
-                break;
-            }
-        }
-        Ok(retried)
+        let (queue, change) = (queue.to_owned(), Change::Retry.into());
+        let request =
+            ChangeJobsRequest { queue, change, without_letters: true, ..Default::default() };
+        let done = self.change_in_bulk(request, |page| progress(page.changed)).await?;
+        self.note_skipped(done.skipped, done.left_dead);
+        Ok(done.changed)
     }
 
     /// Retries up to 100 dead jobs with these ids, or else the first 1,000 that have failed. Gives their number.

@@ -17,7 +17,7 @@ use crate::server::callers::Right;
 use crate::server::runtime::{Handle, Refusal};
 
 /// How many dead-letter queues in a row are followed.
-pub(super) const DEPTH: usize = 4;
+pub(in crate::server) const DEPTH: usize = 4;
 /// How many queues one turn of the event loop looks at.
 const QUEUES: usize = 250;
 /// How many pages of 1,000 jobs one answer searches, besides the first one of each queue.

@@ -58,6 +58,7 @@ use tokio::time::{MissedTickBehavior, interval};
 
 pub(crate) use self::grace::Grace;
 pub(crate) use self::history::{Slowest, wall_clock};
+pub(super) use self::letters::DEPTH as LETTER_DEPTH;
 pub(crate) use self::own_status::{has_differed, own_status, own_usage};
 pub(crate) use self::resources::{LARGEST, list_resources};
 pub(crate) use self::tasks::{TaskMetrics, list_tasks, task_metrics};

@@ -1,5 +1,6 @@
 //! The tools for an incident, on real processes: the journal, filters, and actions on many items.
 
+mod bulk;
 mod changes;
 mod damage;
 mod events;

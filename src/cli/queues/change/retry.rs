@@ -5,17 +5,15 @@ use std::io;
 use clap::Args;
 
 use crate::cli::exit::Exit;
-use crate::cli::output::progress::Progress;
-use crate::cli::queues::common::output::{jobs, tell};
+use crate::cli::queues::common::output::tell;
 use crate::cli::queues::flags::filter::{FILTER, FilterArguments, Simple};
 use crate::cli::queues::flags::queue::QueueArguments;
-use crate::cli::queues::lookup::subscriptions::hint_at_events;
-use crate::cli::queues::select::bulk::{Bulk, ConsentArguments, Question, jobs_in};
-use crate::cli::queues::select::flows::{self, counted};
-use crate::cli::queues::select::letters::{self, Places};
+use crate::cli::queues::select::bulk::{Bulk, ConsentArguments, jobs_in};
+use crate::cli::queues::select::flows::counted;
 use crate::client::ItemState::{Dead, Delayed, Leased, Ready};
-use crate::client::{CallError, Cause, Change, Filter, ItemState, RetryMode, Selection};
-use crate::core::jobs::queue::NOT_KEPT;
+use crate::client::{CallError, Cause, Filter};
+use crate::net::proto::change_jobs_request::Change;
+use crate::net::proto::{ChangeJobsRequest, RetryMode};
 
 /// The arguments of `retry`.
 #[derive(Args, Debug)]
@@ -77,200 +75,53 @@ pub(crate) struct RetryArguments {
     filter: FilterArguments,
 }
 
-impl RetryArguments {
-    /// Whether it leaves out cancelled and expired jobs, because nothing asks for them.
-    fn is_failed_only(&self) -> bool {
-        self.failed
-            || self.ids.is_empty() && self.filter.key().is_none() && !self.filter.has_cause()
-    }
-}
-
 /// Runs `retry`.
 pub(crate) async fn retry(arguments: RetryArguments) -> io::Result<Exit> {
     let RetryArguments {
-        ref ids, failed, now, from_start, with_children, consent, ref filter, ..
+        queue,
+        ids,
+        failed,
+        now,
+        resume,
+        from_start,
+        with_children,
+        consent,
+        filter,
     } = arguments;
-    let states = if now { &[Dead, Delayed][..] } else { &[Dead][..] };
-    let is_unfit = filter.state().is_some_and(|state| !states.contains(&state));
-    let unfit = is_unfit.then_some("only dead jobs can be retried, and delayed ones with --now");
-    if let Some(why) = unfit.or_else(|| filter.contradiction()) {
-        tell(why);
+    let (change, states) =
+        if now { (Change::RetryNow, &[Dead, Delayed][..]) } else { (Change::Retry, &[Dead][..]) };
+    if filter.state().is_some_and(|state| !states.contains(&state)) {
+        tell("only dead jobs can be retried, and delayed ones with --now");
         return Ok(Exit::Usage);
     }
     let is_named = !ids.is_empty() || filter.naming_key().is_some();
-    let mut bulk = Bulk::new(&arguments.queue, if now { Change::RetryNow } else { Change::Retry });
-    // Only `ChangeFlow` restarts a job while an upgrade is held.
-    bulk.by_flows = with_children || from_start && is_named;
-    bulk.mode = arguments
-        .resume
-        .then_some(RetryMode::Resume)
-        .or_else(|| from_start.then_some(RetryMode::Restart));
-    hint_at_events(&bulk.caller, bulk.queue, filter).await;
-    // A key names a flow in any state.
-    let names_flows = bulk.by_flows && is_named && !failed && !consent.dry_run;
-    let taken = if names_flows { &[] } else { states };
-    if let Some(exit) = bulk.refused_for_key((filter, taken), consent).await? {
-        return Ok(exit);
-    }
-    if !names_flows {
-        return retry_found(bulk, &arguments, states).await;
-    }
-    let why_not = match from_start {
-        true => "only a dead job can start again: first cancel it",
-        false => "a job stays as it is unless it is dead, or has descendants that have failed",
-    };
-    match (filter.naming_key(), filter.task()) {
-        (None, _) => bulk.by_ids(ids, why_not).await,
-        (Some(key), None) => bulk.by_key(key, why_not).await,
-        // A task's scope need not be its name, so this takes a search.
-        (Some(_), Some(_)) => retry_found(bulk, &arguments, taken).await,
-    }
-}
-
-/// Retries the jobs that are found in these states, or in any.
-async fn retry_found(
-    mut bulk: Bulk<'_>,
-    arguments: &RetryArguments,
-    states: &[ItemState],
-) -> io::Result<Exit> {
-    let RetryArguments { ref ids, failed, now, from_start, consent, ref filter, .. } = *arguments;
-    let is_all = ids.is_empty() && matches!(filter.simple(), Some(Simple::All | Simple::State(_)));
-    let named = Selection::from_iter(ids.iter().copied());
-    let is_plain = !(failed || now || consent.dry_run || bulk.by_flows) && bulk.mode.is_none();
-    if !bulk.by_flows {
-        flows::warn_if_held(&bulk.caller, bulk.queue).await;
-    }
-    if is_all && is_plain && !flows::may_read(&bulk.caller, bulk.queue).await {
-        return bulk.attempt(retry_unseen, 0, "").await;
-    }
-    // This changes nothing, so a signal may end the process.
-    let prepared = async {
-        let own = find(&mut bulk, arguments, &named, states).await?;
-        // A sleep is part of its job's work, and nothing undoes its end.
-        let is_broad = now && ids.is_empty() && filter.naming_key().is_none() && !consent.yes;
-        let delayed = filter.for_items(&[Delayed]);
-        Ok((
-            own,
-            is_broad && (is_all || flows::any_sleeps(&bulk.caller, bulk.queue, &delayed).await?),
-        ))
-    };
-    let (own, ends_waits) = match prepared.await {
-        Ok(prepared) => prepared,
-        Err(error) => return bulk.failed(&error).await,
-    };
+    let states = if with_children && is_named { &[] } else { states };
+    let mut bulk = Bulk::new(queue.caller(), (&queue.name, change), &filter, states);
+    (bulk.request.failed_only, bulk.request.with_descendants) =
+        (failed, with_children || from_start && is_named);
+    bulk.request.set_mode(match (resume, from_start) {
+        (true, _) => RetryMode::Resume,
+        (_, true) => RetryMode::Restart,
+        _ => RetryMode::Unspecified,
+    });
     if !ids.is_empty() {
-        let why_not = match now {
-            true => {
-                "a job stays as it is if it is ready, leased or finished, or waits for another job"
-            }
-            false if failed => {
-                "only jobs that have failed are retried: without --failed, ids also name cancelled and expired ones"
-            }
-            false => {
-                "only dead jobs are retried: --now also runs delayed ones, and --with-children the failed descendants of others"
-            }
-        };
-        return bulk.run(own, named.ids().len() as u64, why_not).await;
+        return bulk.by_ids(&ids).await;
     }
-    let question: Option<Question> = match (ends_waits, from_start) {
-        (true, _) => {
-            Some(|jobs| format!("Run {jobs} now, even those that sleep or are due much later?"))
+    if !now && (failed || filter.key().is_none() && !filter.has_cause()) {
+        " failed ".clone_into(&mut bulk.kind);
+    }
+    let is_all = filter.is_at_most_state();
+    bulk.by_filter(consent, |jobs, dry| match () {
+        () if dry.found == 0 => None,
+        // A sleep is part of its job's work, and nothing undoes its end.
+        () if now && !is_named && (is_all || dry.sleeping > 0) => {
+            Some(format!("Run {jobs} now, even those that sleep or are due much later?"))
         }
         // A script's empty variable must not discard the saved work of all jobs.
-        (_, true) if is_all => {
-            Some(|jobs| format!("Start {jobs} again, without their saved steps?"))
-        }
-        _ => None,
-    };
-    let count =
-        own.iter().map(|it| it.ids().len() as u64).sum::<u64>() + letters::count(&bulk.letters);
-    let found = match arguments.is_failed_only() && !now {
-        true => jobs(count).replacen(' ', " failed ", 1),
-        false => jobs_in(count, &filter.state().map_or_else(|| states.to_vec(), |it| vec![it])),
-    };
-    if (!is_all || consent.dry_run || question.is_some())
-        && let Some(exit) = bulk.stopped((count, &found), consent, question)?
-    {
-        return Ok(exit);
-    }
-    let why_not = match now {
-        true => {
-            "the others wait for children, a signal or another job, or had changed since they were found"
-        }
-        false => {
-            "the others have returned with their flows, had changed since they were found, or are dead letters that cannot move"
-        }
-    };
-    bulk.run(own, count, why_not).await
-}
-
-/// The queue's own jobs that a retry takes. It gives `bulk` its letters, and tells a person what it leaves out.
-async fn find(
-    bulk: &mut Bulk<'_>,
-    arguments: &RetryArguments,
-    named: &Selection,
-    states: &[ItemState],
-) -> Result<Vec<Selection>, CallError> {
-    let (RetryArguments { failed, filter, .. }, ids) = (arguments, named.ids());
-    let takes = |state| states.contains(&state) && filter.state().is_none_or(|it| it == state);
-    let (failed_only, all_dead) = (arguments.is_failed_only(), filter.for_items(&[Dead]));
-    // While an upgrade is held, the server ignores `failed_only`.
-    let dead = if failed_only { all_dead.clone().cause(Cause::Failed) } else { all_dead.clone() };
-    if takes(Dead) || states.is_empty() {
-        bulk.find_letters(&dead, ids).await?;
-    }
-    if !ids.is_empty() && !failed {
-        return Ok(vec![named.clone()]);
-    }
-    let searches = [
-        takes(Dead).then_some(dead),
-        takes(Delayed).then(|| filter.for_items(&[Delayed])),
-        states.is_empty().then(|| filter.for_items(&[])),
-    ];
-    let mut own = Vec::new();
-    for wanted in searches.iter().flatten() {
-        let mut found = bulk.caller.client.select_jobs(bulk.queue, wanted).await?;
-        if !ids.is_empty() {
-            found =
-                ids.iter().copied().filter(|id| found.ids().binary_search(id).is_ok()).collect();
-        }
-        found.failed_only = failed_only;
-        own.push(found);
-    }
-    if takes(Dead) {
-        tell_of_others(bulk, all_dead, failed_only && !failed).await?;
-    }
-    Ok(own)
-}
-
-/// Says which dead jobs a filter misses although a person may mean them.
-async fn tell_of_others(bulk: &Bulk<'_>, dead: Filter, with_causes: bool) -> Result<(), CallError> {
-    if !dead.0.error.is_empty()
-        && !NOT_KEPT.contains(&dead.0.error)
-        && let count @ 1.. = count_dead(bulk, dead.clone().error(NOT_KEPT), Cause::Failed).await?
-    {
-        tell(&format!(
-            "this leaves out {} whose error was dropped for lack of memory: --error 'not kept' finds those",
-            jobs(count)
-        ));
-    }
-    for (cause, word) in [(Cause::Cancelled, "cancelled"), (Cause::Expired, "expired")] {
-        if with_causes
-            && !bulk.caller.json
-            && let count @ 1.. = count_dead(bulk, dead.clone(), cause).await?
-        {
-            let jobs = jobs(count).replacen(' ', &format!(" {word} "), 1);
-            tell(&format!("this leaves out {jobs}: to retry those, use --cause {word}"));
-        }
-    }
-    Ok(())
-}
-
-/// Retries all failed jobs without the permission `read`.
-async fn retry_unseen(bulk: &mut Bulk<'_>, bar: &Progress) -> Result<(), CallError> {
-    bulk.find_letters(&Filter::default().cause(Cause::Failed), &[]).await?;
-    bulk.caller.client.retry_all(bulk.queue, |so_far| bulk.counts.jobs = so_far).await?;
-    bulk.change_letters(bar).await
+        () => (from_start && is_all)
+            .then(|| format!("Start {jobs} again, without their saved steps?")),
+    })
+    .await
 }
 
 /// The arguments of `cancel`.
@@ -301,7 +152,7 @@ pub(crate) struct CancelArguments {
     #[arg(long, conflicts_with_all = ["ids", "state"])]
     waiting: bool,
 
-    /// Count the descendants too. They end with their parents without this, unless an upgrade from 0.6.0 is held
+    /// Count the descendants too. They end with their parents also without this
     #[arg(long, conflicts_with = "dry_run")]
     with_children: bool,
 
@@ -313,91 +164,63 @@ pub(crate) struct CancelArguments {
 
 /// Runs `cancel`.
 pub(crate) async fn cancel(arguments: CancelArguments) -> io::Result<Exit> {
-    const GONE: &str = "the others never existed, have finished or expired, or were cancelled already, perhaps by a call whose response was lost";
     let CancelArguments { queue, ids, waiting, with_children, consent, filter } = arguments;
-    if let Some(why) = filter.contradiction() {
-        tell(why);
-        return Ok(Exit::Usage);
-    }
-    let (mut bulk, dead) = (Bulk::new(&queue, Change::Cancel), filter.for_items(&[Dead]));
-    bulk.by_flows = with_children;
-    hint_at_events(&bulk.caller, bulk.queue, &filter).await;
-    if !with_children {
-        flows::warn_if_held(&bulk.caller, bulk.queue).await;
-    }
-    if !ids.is_empty() {
-        return bulk.by_ids(&ids, GONE).await;
-    }
-    let key = filter.naming_key().filter(|_| with_children);
-    if key.is_some()
-        && let Some(exit) = bulk.refused_for_key((&filter, &[]), consent).await?
-    {
-        return Ok(exit);
-    }
-    if let Some(key) = key.filter(|_| filter.task().is_none()) {
-        return bulk.by_key(key, "its jobs have expired, or were cancelled already").await;
-    }
+    let is_named = with_children && filter.naming_key().is_some();
     let states = match waiting || with_children {
-        _ if key.is_some() => &[][..],
+        _ if is_named => &[][..],
         true => &[Leased, Ready, Delayed][..],
         false => &[Leased][..],
     };
-    // This changes nothing, so a signal may end the process.
-    let prepared = match key.is_some() || filter.state() == Some(Dead) {
-        true => bulk.find_letters(&dead, &[]).await,
-        false => tell_of_uncancelled(&bulk, &filter, states).await,
-    };
-    if let Err(error) = prepared {
-        return bulk.failed(&error).await;
+    let mut bulk = Bulk::new(queue.caller(), (&queue.name, Change::Cancel), &filter, states);
+    bulk.request.with_descendants = with_children;
+    if !ids.is_empty() {
+        return bulk.by_ids(&ids).await;
     }
-    let question: Question = |items| format!("Cancel {items}?");
-    bulk.by_filter((&filter, states), consent, key.is_none().then_some(question)).await
+    if !is_named
+        && filter.state().is_none()
+        && filter.contradiction().is_none()
+        && !bulk.caller.json
+    {
+        // If this fails, so does the cancel, which then says why.
+        drop(tell_of_other_states(&bulk, &filter, waiting || with_children).await);
+    }
+    bulk.by_filter(consent, |jobs, dry| {
+        (!is_named && dry.found > 0).then(|| format!("Cancel {jobs}?"))
+    })
+    .await
 }
 
-/// Tells a person of the jobs that match, and are in none of these states.
-async fn tell_of_uncancelled(
+/// Tells a person what other flags would cancel too.
+async fn tell_of_other_states(
     bulk: &Bulk<'_>,
     filter: &FilterArguments,
-    states: &[ItemState],
+    takes_waiting: bool,
 ) -> Result<(), CallError> {
-    if filter.state().is_some() || bulk.caller.json {
-        return Ok(());
-    }
-    if !states.contains(&Ready)
-        && let count @ 1.. = count_waiting(bulk, filter).await?
-    {
+    let (client, is_all) = (&bulk.caller.client, filter.simple() == Some(Simple::All));
+    let count = async |Filter(filter)| {
+        let request =
+            ChangeJobsRequest { filter: Some(filter), dry_run: true, ..bulk.request.clone() };
+        Ok::<_, CallError>(client.change_in_bulk(request, |_| {}).await?.found)
+    };
+    let waiting = match is_all {
+        _ if takes_waiting => 0,
+        // A search of a backlog would delay the stop of the jobs that run.
+        true => {
+            client.describe_queue(&bulk.request.queue).await?.map_or(0, |it| it.ready + it.delayed)
+        }
+        false => count(filter.for_items(&[Ready, Delayed])).await?,
+    };
+    if waiting > 0 {
         tell(&format!(
             "this leaves out {}: add --waiting to cancel all that match",
-            jobs_in(count, &[Ready, Delayed])
+            jobs_in(waiting, &[Ready, Delayed])
         ));
     }
-    if filter.simple() != Some(Simple::All)
-        && let Ok(count @ 1..) = count_dead(bulk, filter.for_items(&[Dead]), Cause::Failed).await
-    {
+    if !is_all && let failed @ 1.. = count(filter.for_items(&[Dead]).cause(Cause::Failed)).await? {
+        let jobs = counted(failed, "failed job", "failed jobs");
         tell(&format!(
-            "this leaves out {}, which a retry would run: to cancel those, use --state dead",
-            counted(count, "failed job", "failed jobs")
+            "this leaves out {jobs}, which a retry would run: to cancel those, use --state dead"
         ));
     }
     Ok(())
-}
-
-/// How many dead jobs and dead letters of this cause match a filter of dead jobs.
-async fn count_dead(bulk: &Bulk<'_>, filter: Filter, cause: Cause) -> Result<u64, CallError> {
-    let (client, filter) = (&bulk.caller.client, filter.cause(cause));
-    let mut count = client.select_jobs(bulk.queue, &filter).await?.ids().len();
-    for (place, filter) in Places::beyond(&bulk.caller, bulk.queue, false).await?.searches(&filter)
-    {
-        count += client.select_jobs(&place.queue, &filter).await?.ids().len();
-    }
-    Ok(count as u64)
-}
-
-async fn count_waiting(bulk: &Bulk<'_>, filter: &FilterArguments) -> Result<u64, CallError> {
-    let client = &bulk.caller.client;
-    if filter.simple() == Some(Simple::All) {
-        return Ok(client.describe_queue(bulk.queue).await?.map_or(0, |it| it.ready + it.delayed));
-    }
-    let filter = filter.for_items(&[Ready, Delayed]);
-    Ok(client.select_jobs(bulk.queue, &filter).await?.ids().len() as u64)
 }

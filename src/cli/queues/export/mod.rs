@@ -31,9 +31,10 @@ use crate::cli::queues::flags::filter::{FilterArguments, Simple, past};
 use crate::cli::queues::flags::queue::queue_name;
 use crate::cli::queues::lookup::names;
 use crate::cli::queues::lookup::subscriptions::hint_at_events;
+use crate::cli::queues::select::bulk::Bulk;
 use crate::cli::queues::select::letters::Places;
-use crate::cli::queues::select::owners;
 use crate::client::{CallError, Filter, ItemState};
+use crate::net::proto::change_jobs_request::Change;
 use crate::net::proto::{self, FindItemsRequest};
 use crate::server::api::offline;
 
@@ -111,12 +112,17 @@ pub(super) async fn run(arguments: ExportArguments) -> io::Result<Exit> {
     }
     // Standard output has only jobs, so errors are never JSON.
     let caller = Caller::new(&arguments.connection, OutputArguments { json: false });
-    if arguments.remove
-        && let Some(exit) =
-            owners::refused(&caller, ("export", &arguments.queue), (&arguments.filter, &[]), None)
-                .await?
-    {
-        return Ok(exit);
+    if arguments.remove && arguments.filter.key().is_some() {
+        let bulk =
+            Bulk::new(caller.clone(), (&arguments.queue, Change::Remove), &arguments.filter, &[]);
+        match bulk.dry_run().await?.map(|dry| bulk.of_several_tasks(&dry)) {
+            Ok(None) => {}
+            Ok(Some(why)) => {
+                tell(&why);
+                return Ok(Exit::Usage);
+            }
+            Err(exit) => return Ok(exit),
+        }
     }
     let mut output = Output::default();
     let mut removal = arguments.remove.then(|| Removal::new(arguments.flow_jobs));

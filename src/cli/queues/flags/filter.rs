@@ -121,6 +121,11 @@ impl FilterArguments {
         }
     }
 
+    /// Whether it means a whole queue, or all its jobs in one state.
+    pub(crate) fn is_at_most_state(&self) -> bool {
+        matches!(self.simple(), Some(Simple::All | Simple::State(_)))
+    }
+
     pub(crate) fn has_cause(&self) -> bool {
         self.cause.is_some()
     }

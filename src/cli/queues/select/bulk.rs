@@ -1,30 +1,29 @@
-//! Retries, cancels or removes the chosen jobs: counts them first, asks if needed, and shows the progress.
+//! Runs `ChangeJobs` for a command: counts the jobs first, asks if needed, and shows the progress.
 
 use std::io;
 
 use clap::Args;
-use serde_json::{Value, json};
+use serde_json::json;
 
-use super::flows::counted;
-use super::letters::{self, Letters, Places};
-use super::{left_dead, owners};
+use super::outcome::{self, words};
 use crate::cli::exit::Exit;
 use crate::cli::output::progress::Progress;
 use crate::cli::queues::common::caller::{Caller, interruptible};
 use crate::cli::queues::common::consent::refused;
 use crate::cli::queues::common::output::{jobs, named, tell};
 use crate::cli::queues::flags::filter::FilterArguments;
-use crate::cli::queues::flags::queue::QueueArguments;
 use crate::cli::queues::lookup::names;
-use crate::client::{
-    CallError, Change, Filter, FlowAction, FlowChange, ItemState, RetryMode, Selection, Target,
-};
-use crate::model::operation::work::limits::HANDLER;
+use crate::cli::queues::lookup::subscriptions::hint_at_events;
+use crate::client::{CallError, ItemState};
+use crate::model::text::shown_apart;
+use crate::net::proto::change_jobs_request::Change;
+use crate::net::proto::{ChangeJobsRequest, ChangeJobsResponse};
 
-const CHANGED: &str = "the others had changed since they were found, or were changed by a call whose response was lost";
+/// The most ids of one request.
+const MOST_IDS: usize = 10_000;
 
 /// Whether a command asks, and whether it acts.
-#[derive(Args, Clone, Copy, Debug)]
+#[derive(Args, Clone, Copy, Debug, Default)]
 pub(crate) struct ConsentArguments {
     /// Do not ask
     #[arg(long)]
@@ -35,312 +34,178 @@ pub(crate) struct ConsentArguments {
     pub(crate) dry_run: bool,
 }
 
-/// Makes what a person is asked from the words for the jobs.
-pub(crate) type Question = fn(&str) -> String;
-
-/// One command's work on a queue.
+/// One command's change of a queue's jobs.
 pub(crate) struct Bulk<'a> {
     pub(crate) caller: Caller,
-    pub(crate) queue: &'a str,
-    change: Change,
-    pub(crate) mode: Option<RetryMode>,
-    /// Whether each job gets a `ChangeFlow`, which also counts its descendants.
-    pub(crate) by_flows: bool,
-    /// The dead letters that it takes too.
-    pub(crate) letters: Letters,
-    /// How many others the caller may not retry.
-    barred: u64,
-    /// What has changed so far.
-    pub(crate) counts: FlowChange,
+    pub(crate) request: ChangeJobsRequest,
+    filter: &'a FilterArguments,
+    /// The states of the filter, in words.
+    pub(crate) kind: String,
 }
 
 impl<'a> Bulk<'a> {
-    pub(crate) fn new(queue: &'a QueueArguments, change: Change) -> Self {
-        Self {
-            caller: queue.caller(),
-            queue: &queue.name,
-            change,
-            mode: None,
-            by_flows: false,
-            letters: Letters::new(),
-            barred: 0,
-            counts: FlowChange::default(),
-        }
-    }
-
-    fn is_retry(&self) -> bool {
-        matches!(self.change, Change::Retry | Change::RetryNow)
-    }
-
-    /// The command, what it is doing, and what it did. The last is also its key in JSON.
-    fn words(&self) -> [&'static str; 3] {
-        match self.change {
-            Change::Retry | Change::RetryNow => ["retry", "retrying", "retried"],
-            Change::Cancel => ["cancel", "cancelling", "cancelled"],
-            Change::Remove => ["purge", "removing", "removed"],
-        }
-    }
-
-    /// Cancels or removes the jobs of a filter. Without `--state` they are in one of `states`.
-    pub(crate) async fn by_filter(
-        &mut self,
-        (filter, states): (&FilterArguments, &[ItemState]),
-        consent: ConsentArguments,
-        question: Option<Question>,
-    ) -> io::Result<Exit> {
-        // This changes nothing, so a signal may end the process.
-        let own = match self.select(&filter.for_items(states)).await {
-            Ok(own) => own,
-            Err(error) => return self.failed(&error).await,
-        };
-        let count = own.ids().len() as u64 + letters::count(&self.letters);
+    /// Without `--state`, the jobs are in one of `states`, or else in any that the change applies to.
+    pub(crate) fn new(
+        caller: Caller,
+        (queue, change): (&str, Change),
+        filter: &'a FilterArguments,
+        states: &[ItemState],
+    ) -> Self {
+        let (queue, change, wanted) = (queue.to_owned(), change.into(), filter.for_items(states).0);
+        let request =
+            ChangeJobsRequest { queue, change, filter: Some(wanted), ..Default::default() };
         let states = filter.state().map_or_else(|| states.to_vec(), |state| vec![state]);
-        match self.stopped((count, &jobs_in(count, &states)), consent, question)? {
-            Some(exit) => Ok(exit),
-            None => self.run(vec![own], count, CHANGED).await,
-        }
+        Self { caller, request, filter, kind: in_words(&states) }
     }
 
-    /// Tells a person which jobs were found, or asks. Gives the exit code if the command must not go on.
-    pub(crate) fn stopped(
-        &self,
-        (count, found): (u64, &str),
+    /// Changes the jobs with these ids, and asks nothing.
+    pub(crate) async fn by_ids(mut self, ids: &[u64]) -> io::Result<Exit> {
+        for ids in ids.chunks(MOST_IDS) {
+            (self.request.ids, self.request.filter) = (ids.to_vec(), None);
+            match self.change(ids.len() as u64).await? {
+                Exit::Ok => {}
+                exit => return Ok(exit),
+            }
+        }
+        Ok(Exit::Ok)
+    }
+
+    /// Changes the jobs of the filter. `question` gets the words for them and the dry run, and gives what a person must agree to.
+    pub(crate) async fn by_filter(
+        mut self,
         consent: ConsentArguments,
-        question: Option<Question>,
-    ) -> io::Result<Option<Exit>> {
-        let found = format!("{found} of {}", named(self.queue));
+        question: impl FnOnce(&str, &ChangeJobsResponse) -> Option<String>,
+    ) -> io::Result<Exit> {
+        let dry = match self.dry_run().await? {
+            Ok(dry) => dry,
+            Err(exit) => return Ok(exit),
+        };
+        let found = format!(
+            "{} of {}",
+            jobs(dry.found).replacen(' ', &self.kind, 1),
+            named(&self.request.queue)
+        );
         if consent.dry_run {
-            return self.report(&format!("found {found}"), json!({ "found": count })).map(Some);
+            return outcome::report(
+                &self.caller,
+                &format!("found {found}"),
+                json!({ "found": dry.found }),
+                &dry,
+            );
         }
-        if let Some(question) = question.filter(|_| count > 0 && !consent.yes) {
-            return refused(&question(&found), &format!("nothing was {}", self.words()[2]));
+        let of_owners = self.of_several_tasks(&dry);
+        if let Some(why) = of_owners.as_ref().filter(|_| self.request.change() == Change::Move) {
+            tell(why);
+            return Ok(Exit::Usage);
         }
-        self.caller.hint(&format!("found {found}"));
-        Ok(None)
-    }
-
-    /// As [`owners::refused`], for a change that would not ask otherwise.
-    pub(crate) async fn refused_for_key(
-        &self,
-        chosen: (&FilterArguments, &[ItemState]),
-        consent: ConsentArguments,
-    ) -> io::Result<Option<Exit>> {
-        let yes = Some(consent.yes || consent.dry_run);
-        owners::refused(&self.caller, (self.words()[0], self.queue), chosen, yes).await
-    }
-
-    /// The jobs that this change takes for a filter.
-    async fn select(&self, filter: &Filter) -> Result<Selection, CallError> {
-        let mut own = self.caller.client.select_jobs(self.queue, filter).await?;
-        let found = own.ids().len();
-        if self.change == Change::Cancel {
-            letters::leave_out_handlers(&self.caller, (self.queue, self.queue), filter, &mut own)
-                .await?;
-        }
-        if let count @ 1.. = (found - own.ids().len()) as u64 {
-            tell(&format!(
-                "this leaves out {}: to cancel those, add --task TASK{HANDLER}",
-                counted(count, "failure handler", "failure handlers")
-            ));
-        }
-        Ok(own)
-    }
-
-    /// Takes the dead letters that match a filter of dead jobs. They had one of the `ids`, which rise, if there are any.
-    pub(crate) async fn find_letters(
-        &mut self,
-        dead: &Filter,
-        ids: &[u64],
-    ) -> Result<(), CallError> {
-        if self.is_retry() {
-            let mut places = Places::of(&self.caller, self.queue).await?;
-            self.letters = places.select(&self.caller, dead, ids).await?;
-            self.barred = places.barred;
-        } else {
-            self.letters = letters::of_queue(&self.caller, self.queue, (dead, ids)).await?;
-        }
-        Ok(())
-    }
-
-    /// Changes these jobs, and the letters. If the responses account for fewer than `total`, `why_not_all` is said.
-    pub(crate) async fn run(
-        &mut self,
-        own: Vec<Selection>,
-        total: u64,
-        why_not_all: &str,
-    ) -> io::Result<Exit> {
-        let calls = async |bulk: &mut Self, bar: &Progress| {
-            for selected in own {
-                bulk.change(selected, bar).await?;
+        let question = of_owners
+            .map(|why| format!("{why} Go on for all of them?"))
+            .or_else(|| question(&found, &dry));
+        match question.filter(|_| !consent.yes) {
+            Some(question)
+                if let Some(exit) =
+                    refused(&question, &format!("nothing was {}", words(&self.request)[2]))? =>
+            {
+                return Ok(exit);
             }
-            bulk.change_letters(bar).await
-        };
-        self.attempt(calls, total, why_not_all).await
-    }
-
-    /// The same for ids. The search for dead letters comes last, so that it neither delays nor prevents the stop of a running
-    /// job, and finds none for which `ChangeFlow` has answered.
-    pub(crate) async fn by_ids(&mut self, ids: &[u64], why_not_all: &str) -> io::Result<Exit> {
-        let own = Selection::from_iter(ids.iter().copied());
-        let total = own.ids().len() as u64;
-        let calls = async |bulk: &mut Self, bar: &Progress| {
-            let open = bulk.change(own, bar).await?;
-            if !open.is_empty() {
-                bulk.find_letters(&Filter::default(), &open).await?;
+            None if !self.filter.is_at_most_state() && self.filter.naming_key().is_none() => {
+                self.caller.hint(&format!("found {found}"))
             }
-            bulk.change_letters(bar).await
-        };
-        self.attempt(calls, total, why_not_all).await
+            _ => {}
+        }
+        self.request.page_token = dry.start_token;
+        self.change(dry.found).await
     }
 
-    /// The same for the jobs that the server chooses for a key.
-    pub(crate) async fn by_key(&mut self, key: &str, why_none: &str) -> io::Result<Exit> {
-        let call = async |bulk: &mut Self, _: &Progress| bulk.change_flow(Target::Key(key)).await;
-        self.attempt(call, 1, why_none).await
+    /// Changes nothing, so a signal may end the process. Gives the exit code if it fails.
+    pub(crate) async fn dry_run(&self) -> io::Result<Result<ChangeJobsResponse, Exit>> {
+        if let Some(why) = self.filter.contradiction() {
+            tell(why);
+            return Ok(Err(Exit::Usage));
+        }
+        hint_at_events(&self.caller, &self.request.queue, self.filter).await;
+        let request = ChangeJobsRequest { dry_run: true, ..self.request.clone() };
+        match self.caller.client.change_in_bulk(request, |_| {}).await {
+            Ok(dry) => Ok(Ok(dry)),
+            Err(error) => self.failed(&error, 0).await.map(Err),
+        }
     }
 
-    /// Makes the calls until a signal comes, and reports.
-    pub(crate) async fn attempt(
-        &mut self,
-        calls: impl AsyncFnOnce(&mut Self, &Progress) -> Result<(), CallError>,
-        total: u64,
-        why_not_all: &str,
-    ) -> io::Result<Exit> {
+    /// Each task or topic has its own keys. So `--key` without `--task` can find jobs that have nothing to do with each other.
+    pub(crate) fn of_several_tasks(&self, dry: &ChangeJobsResponse) -> Option<String> {
+        let key = self
+            .filter
+            .key()
+            .filter(|_| dry.key_owners.len() > 1 && self.filter.task().is_none())?;
+        let mut owners = Vec::from_iter(
+            dry.key_owners
+                .iter()
+                .map(|it| if it.is_empty() { "no task".to_owned() } else { shown_apart(it) }),
+        );
+        owners.sort();
+        let (queue, key, owners) =
+            (named(&self.request.queue), shown_apart(key), owners.join(" and "));
+        Some(format!(
+            "In {queue}, the key {key} has jobs of {owners}. Add --task to take those of one."
+        ))
+    }
+
+    async fn change(&self, expected: u64) -> io::Result<Exit> {
         interruptible(async {
-            let bar = self.bar(total);
-            let result = calls(self, &bar).await;
+            let bar = Progress::of_jobs(words(&self.request)[1], expected, self.caller.json);
+            let (show, mut before) = (bar.setter(), 0);
+            let note = |page: &ChangeJobsResponse| {
+                before = page.changed + page.descendants;
+                show(page.found);
+            };
+            let result = self.caller.client.change_in_bulk(self.request.clone(), note).await;
             drop(bar);
-            let is_short = result.is_ok() && self.explained() + self.barred < total;
-            let exit = self.end(result).await?;
-            if is_short {
-                self.caller.hint(why_not_all);
+            match result {
+                Ok(done) => outcome::of_change(&self.caller, &self.request, &done),
+                Err(error) => self.failed(&error, before).await,
             }
-            Ok(exit)
         })
         .await
     }
 
-    /// How many jobs the responses have accounted for.
-    fn explained(&self) -> u64 {
-        self.counts.jobs + self.counts.descendants + self.caller.client.skipped_retries()
-    }
-
-    /// Gives the ids that can still be those of dead letters.
-    async fn change(&mut self, selected: Selection, bar: &Progress) -> Result<Vec<u64>, CallError> {
-        let selected = self.mode.into_iter().fold(selected, Selection::retry_mode);
-        let mut open = selected.ids().to_vec();
-        if !self.by_flows {
-            let (before, mut shown) = (self.counts.jobs, 0);
-            let note = |(seen, changed): (u64, u64)| {
-                self.counts.jobs = before + changed;
-                bar.advance((seen - std::mem::replace(&mut shown, seen)) as usize);
-            };
-            let changed =
-                self.caller.client.change_jobs(self.queue, self.change, &selected, note).await?;
-            return Ok(if changed < open.len() as u64 { open } else { Vec::new() });
-        }
-        open.clear();
-        // No job has the id 0, which stands for a skipped one.
-        for &id in selected.ids().iter().filter(|id| **id > 0) {
-            let before = self.explained();
-            match self.change_flow(Target::Id(id)).await {
-                Err(error) if error.reason() == "ITEM_NOT_FOUND" => {}
-                result => result?,
-            }
-            open.extend((self.explained() == before).then_some(id));
-            bar.advance(1);
-        }
-        Ok(open)
-    }
-
-    async fn change_flow(&mut self, job: Target<'_>) -> Result<(), CallError> {
-        let action = match self.mode {
-            _ if !self.is_retry() => FlowAction::Cancel,
-            None => FlowAction::Retry,
-            Some(RetryMode::Resume) => FlowAction::Resume,
-            Some(RetryMode::Restart) => FlowAction::Restart,
+    /// A call failed, perhaps after others had changed so many jobs.
+    async fn failed(&self, error: &CallError, before: u64) -> io::Result<Exit> {
+        let (Self { caller, request, .. }, [command, _, done]) = (self, words(&self.request));
+        let has_source = async || {
+            caller.client.describe_queue(&request.queue).await.is_ok_and(|it| it.is_some())
         };
-        let before = self.counts;
-        let note = |more| self.counts = before + more;
-        self.caller.client.change_flow(self.queue, job, action, note).await.map(drop)
-    }
-
-    pub(crate) async fn change_letters(&mut self, bar: &Progress) -> Result<(), CallError> {
-        let is_retry = self.is_retry();
-        let note = |more: u64| {
-            self.counts.jobs += more;
-            bar.advance(more as usize);
-        };
-        match is_retry {
-            true => letters::retry(&self.caller, &self.letters, self.mode, note).await,
-            false => letters::change(&self.caller, self.change, &self.letters, note).await,
+        let lacks_target = error.reason() == "QUEUE_NOT_FOUND"
+            && !request.to_queue.is_empty()
+            && has_source().await;
+        let exit = names::failed(
+            caller,
+            command,
+            if lacks_target { &request.to_queue } else { &request.queue },
+            error,
+        )
+        .await?;
+        if before > 0 {
+            tell(&format!("  before   {done} {}", jobs(before)));
         }
-    }
-
-    pub(crate) fn bar(&self, total: u64) -> Progress {
-        Progress::of_jobs(self.words()[1], total, self.caller.json)
-    }
-
-    /// Says how many jobs were changed, and why the command ended early if it did.
-    pub(crate) async fn end(&self, result: Result<(), CallError>) -> io::Result<Exit> {
-        if let Err(error) = result {
-            return self.failed(&error).await;
-        }
-        let FlowChange { jobs: changed, descendants, unreached, gone } = self.counts;
-        let ([.., done], is_restart) = (self.words(), self.mode == Some(RetryMode::Restart));
-        let below = |count| counted(count, "descendant", "descendants");
-        let mut text = format!("{done} {} of {}", jobs(changed), named(self.queue));
-        text += if is_restart { " from the start" } else { "" };
-        let mut record = json!({ done: changed });
-        if self.by_flows {
-            text += if is_restart { ", and removed " } else { " and " };
-            text += &below(descendants);
-            record =
-                json!({ done: changed, "descendants": descendants, "unreached": 0, "gone": gone });
-        }
-        let exit = self.report(&text, record)?;
-        if is_restart && changed > 0 {
-            self.caller
-                .hint("any signals are gone too: send them again, with new idempotency keys");
-        }
-        if gone > 0 {
-            self.caller.hint(&format!("a job that was removed cannot be retried, and this flow has {gone}: send the flow again, or use --from-start"));
-        }
-        if unreached > 0 {
-            self.caller.hint(&format!("{} could not be {done}: you need the permission `manage` on all queues of the flow", below(unreached)));
-        }
-        Ok(exit)
-    }
-
-    fn report(&self, text: &str, mut record: Value) -> io::Result<Exit> {
-        let unreached = self.counts.unreached + self.barred;
-        if unreached == 0 {
-            return left_dead::report(&self.caller, text, record);
-        }
-        record["unreached"] = unreached.into();
-        left_dead::report(&self.caller, text, record).map(|_| Exit::Refused)
-    }
-
-    /// A call failed, perhaps after others had changed jobs.
-    pub(crate) async fn failed(&self, error: &CallError) -> io::Result<Exit> {
-        let [command, _, done] = self.words();
-        let exit = names::failed(&self.caller, command, self.queue, error).await?;
-        if let count @ 1.. = self.counts.jobs + self.counts.descendants {
-            tell(&format!("  before   {done} {}", jobs(count)));
-        }
-        left_dead::tell_why(&self.caller);
-        if letters::is_at_limit(error) && letters::count(&self.letters) > 0 {
-            self.caller.hint("  hint     the other dead letters stay, and take no room in their source: repeat this once workers have made room");
+        if lacks_target {
+            caller.hint(&format!(
+                "  missing  {}: `ftqueue set --create` creates it",
+                named(&request.to_queue)
+            ));
+        } else if error.reason() == "QUEUE_AT_LIMIT" {
+            caller.hint("  hint     the other jobs stay, and take no room in their target: repeat this once workers have made room");
         }
         Ok(exit)
     }
 }
 
-/// Such as `2 dead or delayed items`.
+/// What stands between a number and `jobs`, such as ` dead or delayed `.
+fn in_words(states: &[ItemState]) -> String {
+    let states = Vec::from_iter(states.iter().map(|state| state.name()));
+    if states.is_empty() { " ".to_owned() } else { format!(" {} ", states.join(" or ")) }
+}
+
+/// Such as `2 dead or delayed jobs`.
 pub(crate) fn jobs_in(count: u64, states: &[ItemState]) -> String {
-    let states: Vec<_> = states.iter().map(|state| state.name()).collect();
-    match states.is_empty() {
-        true => jobs(count),
-        false => jobs(count).replacen(' ', &format!(" {} ", states.join(" or ")), 1),
-    }
+    jobs(count).replacen(' ', &in_words(states), 1)
 }

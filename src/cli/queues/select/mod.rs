@@ -2,8 +2,7 @@
 
 pub(super) mod bulk;
 pub(super) mod flows;
-pub(super) mod left_dead;
 pub(super) mod letters;
-pub(super) mod owners;
+pub(super) mod outcome;
 pub(super) mod prefix;
 pub(super) mod visits;

@@ -2,6 +2,7 @@
 
 mod answered;
 mod bodies;
+mod bulk;
 mod commit;
 mod declare;
 mod filter;
@@ -12,6 +13,7 @@ mod joins;
 mod kept;
 mod left_dead;
 mod memory;
+mod misfits;
 mod moves;
 mod new_items;
 pub(crate) mod offline;
@@ -20,6 +22,7 @@ mod release;
 mod request;
 mod response;
 mod retries;
+mod saves;
 pub(super) mod scopes;
 mod settings;
 mod signals;
@@ -51,21 +54,22 @@ use crate::model::operation::{Command, Executed, Name, Rejection, Reply};
 use crate::net::proto::queues_server::Queues;
 use crate::net::proto::{
     AckRequest, AckResponse, AddTracebacksRequest, AddTracebacksResponse, ChangeFlowRequest,
-    ChangeFlowResponse, ChangeItemsRequest, ChangeItemsResponse, CheckLeasesRequest,
-    CheckLeasesResponse, CheckReleaseRequest, CheckReleaseResponse, CommitRequest, CommitResponse,
-    DeclareRequest, DeclareResponse, DeleteQueueRequest, DeleteQueueResponse,
-    DeleteScheduleRequest, DeleteScheduleResponse, FindItemsRequest, FindItemsResponse,
-    FreeKeyRequest, FreeKeyResponse, GetItemRequest, GetItemResponse, GetJobRequest,
-    GetJobResponse, GetKeyRequest, GetKeyResponse, GetQueueRequest, GetQueueResponse,
-    ListItemsRequest, ListItemsResponse, ListQueuesRequest, ListQueuesResponse, ListResultsRequest,
-    ListResultsResponse, ListSchedulesRequest, ListSchedulesResponse, ListSubscriptionsRequest,
-    ListSubscriptionsResponse, MoveItemsByIdRequest, MoveItemsByIdResponse, MoveItemsRequest,
-    MoveItemsResponse, PublishRequest, PublishResponse, PushRequest, PushResponse, Queue,
-    ReceiveRequest, ReceiveResponse, ReleaseRequest, ReleaseResponse, RemoveItemsRequest,
-    RemoveItemsResponse, RenewRequest, RenewResponse, RetryItemsRequest, RetryItemsResponse,
-    SaveRequest, SaveResponse, SendSignalRequest, SendSignalResponse, SetQueueRequest,
-    SetQueueResponse, SetScheduleRequest, SetScheduleResponse, SubscribeRequest, SubscribeResponse,
-    UnsubscribeRequest, UnsubscribeResponse,
+    ChangeFlowResponse, ChangeItemsRequest, ChangeItemsResponse, ChangeJobsRequest,
+    ChangeJobsResponse, CheckLeasesRequest, CheckLeasesResponse, CheckReleaseRequest,
+    CheckReleaseResponse, CommitRequest, CommitResponse, DeclareRequest, DeclareResponse,
+    DeleteQueueRequest, DeleteQueueResponse, DeleteScheduleRequest, DeleteScheduleResponse,
+    FindItemsRequest, FindItemsResponse, FreeKeyRequest, FreeKeyResponse, GetItemRequest,
+    GetItemResponse, GetJobRequest, GetJobResponse, GetKeyRequest, GetKeyResponse, GetQueueRequest,
+    GetQueueResponse, ListItemsRequest, ListItemsResponse, ListQueuesRequest, ListQueuesResponse,
+    ListResultsRequest, ListResultsResponse, ListSchedulesRequest, ListSchedulesResponse,
+    ListSubscriptionsRequest, ListSubscriptionsResponse, MoveItemsByIdRequest,
+    MoveItemsByIdResponse, MoveItemsRequest, MoveItemsResponse, PublishRequest, PublishResponse,
+    PushRequest, PushResponse, Queue, ReadArchiveRequest, ReadArchiveResponse, ReceiveRequest,
+    ReceiveResponse, ReleaseRequest, ReleaseResponse, RemoveItemsRequest, RemoveItemsResponse,
+    RenewRequest, RenewResponse, RetryItemsRequest, RetryItemsResponse, SaveRequest, SaveResponse,
+    SendSignalRequest, SendSignalResponse, SetQueueRequest, SetQueueResponse, SetScheduleRequest,
+    SetScheduleResponse, SubscribeRequest, SubscribeResponse, UnsubscribeRequest,
+    UnsubscribeResponse,
 };
 use crate::server::callers::Right;
 use crate::server::monitor::Grace;
@@ -76,6 +80,7 @@ pub(super) struct QueuesService {
     grace: Grace,
     answers: LongAnswers,
     tracebacks: tracebacks::Allowance,
+    pace: misfits::Pace,
 }
 
 impl QueuesService {
@@ -86,6 +91,7 @@ impl QueuesService {
             grace,
             answers: LongAnswers::new(capacity),
             tracebacks: Default::default(),
+            pace: Default::default(),
         }
     }
 
@@ -254,17 +260,7 @@ impl Queues for QueuesService {
         &self,
         request: Request<ReleaseRequest>,
     ) -> Result<Response<ReleaseResponse>, Status> {
-        let mut call = Call::of(&request);
-        let mut check = Check::default();
-        let ReleaseRequest { leases, error, delay, untried, dead, queue, ids, snooze, not_begun } =
-            request.into_inner();
-        let as_what = check.released(delay, untried, dead, [snooze, not_begun]);
-        call.terms.timing = request::timing(delay, as_what);
-        let report = Report::Release(as_what, request::cut(error));
-        let work = check.report(leases, (queue, ids), report);
-        let answered = self.execute(call, check, work).await?;
-        let lost = answered.lost();
-        Ok(Response::new(ReleaseResponse { lost, sequence: answered.sequence }))
+        self.release_jobs(Call::of(&request), request.into_inner()).await.map(Response::new)
     }
 
     async fn add_tracebacks(
@@ -421,6 +417,13 @@ impl Queues for QueuesService {
         }))
     }
 
+    async fn change_jobs(
+        &self,
+        request: Request<ChangeJobsRequest>,
+    ) -> Result<Response<ChangeJobsResponse>, Status> {
+        self.change_in_bulk(request).await.map(Response::new)
+    }
+
     async fn change_items(
         &self,
         request: Request<ChangeItemsRequest>,
@@ -442,20 +445,14 @@ impl Queues for QueuesService {
     }
 
     async fn save(&self, request: Request<SaveRequest>) -> Result<Response<SaveResponse>, Status> {
-        let (call, mut check) = (Call::of(&request), self.check_of_jobs(&request));
-        let waits = request.get_ref().wait_for.is_some();
-        let ended = (waits || request.get_ref().wait.is_some()).then_some(request.get_ref().lease);
-        let work = check.save(request.into_inner());
-        let answered = self.execute(call.clone(), check, work).await;
-        let Answered { done, sequence, .. } =
-            self.confirm_stops(answered, call, Vec::from_iter(ended)).await?;
-        let JobReply::Saved(children, duplicate) = done else { unanswerable(&done) };
-        Ok(Response::new(SaveResponse {
-            children: Some(flows::children(*children)),
-            sequence,
-            duplicate,
-            waits,
-        }))
+        self.save_job(request).await.map(Response::new)
+    }
+
+    async fn read_archive(
+        &self,
+        request: Request<ReadArchiveRequest>,
+    ) -> Result<Response<ReadArchiveResponse>, Status> {
+        self.archive_of_job(request).await
     }
 
     async fn send_signal(

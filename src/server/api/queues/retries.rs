@@ -24,7 +24,7 @@ use crate::server::callers::Right;
 
 /// The changes of one call.
 pub(super) struct Changes<'a> {
-    service: &'a QueuesService,
+    pub(super) service: &'a QueuesService,
     pub(super) call: Call,
     deadline: Instant,
     /// That of the last one.
@@ -122,9 +122,10 @@ impl<'a> Changes<'a> {
         self.deadline.saturating_duration_since(Instant::now())
     }
 
-    /// How many jobs stay dead, and why.
-    pub(super) fn left_dead(self) -> (u32, Vec<LeftDead>) {
-        (self.skipped + self.left.count(), self.left.shown_to(&self.call.viewer()))
+    /// How many jobs stay dead, and why. It then begins to count again.
+    pub(super) fn left_dead(&mut self) -> (u32, Vec<LeftDead>) {
+        let (left, skipped) = (std::mem::take(&mut self.left), std::mem::take(&mut self.skipped));
+        (skipped + left.count(), left.shown_to(&self.call.viewer()))
     }
 
     /// Checks the permission and the level, and brings the replica up to date. It leaves no line in the audit log.
@@ -136,6 +137,11 @@ impl<'a> Changes<'a> {
             return self.order(change).await.map(drop);
         }
         self.service.executor.require(&self.call, change.into())?;
+        self.catch_up(queue).await
+    }
+
+    /// Brings the replica up to date, and checks that the queue exists.
+    pub(super) async fn catch_up(&mut self, queue: Box<str>) -> Result<(), Status> {
         let look =
             self.service.execute(self.call.clone(), Check::default(), JobOp::GetQueue { queue });
         self.sequence = look.await?.sequence;

@@ -57,7 +57,7 @@ impl QueuesService {
         }
         let heard = check.heard(by.clone(), topics);
         check.finish().map_err(Failure::Invalid)?;
-        call.method = Some("ChangeFlow");
+        call.method.get_or_insert("ChangeFlow");
         let mut changes = Changes::new(self, call);
         if changes.is_held() && action != Action::Resume {
             return self.change_held_flow(changes.call, (queue, by), action, cursor).await;
@@ -88,7 +88,7 @@ impl QueuesService {
             (None, Some(_)) if is_cancel => changer.cancel(jobs).await?,
             (None, Some(newest)) => changer.retry(newest).await?,
         }
-        let Changer { changes, counts, .. } = changer;
+        let Changer { mut changes, counts, .. } = changer;
         let (sequence, (skipped, left_dead)) = (changes.sequence, changes.left_dead());
         Ok(ChangeFlowResponse { sequence, skipped: skipped.into(), left_dead, ..counts })
     }

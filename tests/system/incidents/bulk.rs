@@ -1,0 +1,105 @@
+//! `ChangeJobs` as a generated client calls it. The other tests here reach it through the commands.
+
+use ftqueue::testing::proto::change_jobs_request::Change;
+use ftqueue::testing::proto::left_out::Why;
+use ftqueue::testing::proto::queues_client::QueuesClient;
+use ftqueue::testing::proto::{ChangeJobsRequest, ChangeJobsResponse};
+use tonic::Code;
+
+use super::*;
+use crate::tool::words;
+
+fn request(change: Change) -> ChangeJobsRequest {
+    ChangeJobsRequest { queue: "q".into(), change: change.into(), ..Default::default() }
+}
+
+/// Each page goes to the next replica.
+async fn last_page(cluster: &Cluster, mut request: ChangeJobsRequest) -> ChangeJobsResponse {
+    for replica in cluster.replicas.iter().cycle() {
+        let mut client = QueuesClient::new(replica.channel().await);
+        let page = client.change_jobs(request.clone()).await.unwrap().into_inner();
+        if page.next_page_token.is_empty() {
+            return page;
+        }
+        request.page_token = page.next_page_token;
+    }
+    unreachable!("a cluster has replicas")
+}
+
+fn left_out(page: &ChangeJobsResponse) -> Vec<(Why, u64)> {
+    page.left_out.iter().map(|it| (it.why(), it.count)).collect()
+}
+
+#[tokio::test]
+async fn a_dry_run_tells_what_a_retry_takes_and_its_token_spares_what_dies_later() {
+    let cluster = Cluster::start_with(3, &[QUICK]).await;
+    let client = client_of(&cluster);
+    send(&client, "q", (0..2_503).map(|it| NewJob::new(it.to_string()))).await;
+    ok(&cluster, &words("cancel q 2502 2503"));
+    for _ in 0..12 {
+        bury(&client, "q", 100, "503").await;
+    }
+    ok(&cluster, &words("set failed --create"));
+    ok(&cluster, &words("set q --dead-queue failed"));
+    for _ in 0..13 {
+        bury(&client, "q", 100, "503").await;
+    }
+
+    let dry =
+        last_page(&cluster, ChangeJobsRequest { dry_run: true, ..request(Change::Retry) }).await;
+    assert_eq!((dry.found, dry.changed, left_out(&dry)), (2_500, 0, vec![(Why::Cancelled, 2)]));
+    bury(&client, "q", 1, "later").await;
+    let real = ChangeJobsRequest { page_token: dry.start_token, ..request(Change::Retry) };
+    let done = last_page(&cluster, real.clone()).await;
+    assert_eq!(
+        (done.found, done.changed, left_out(&done)),
+        (2_500, 2_500, vec![(Why::Cancelled, 2)])
+    );
+
+    bury(&client, "q", 100, "again").await;
+    assert_eq!(last_page(&cluster, real).await.changed, 0, "a repeat retries no job twice");
+    assert_eq!(client.get_queue("q").await.unwrap().answer.ready, 2_400);
+}
+
+#[tokio::test]
+async fn a_move_takes_as_many_as_fit_and_tells_that_before_its_error() {
+    let cluster = Cluster::start_with(1, &[QUICK]).await;
+    send(&client_of(&cluster), "q", (0..100).map(|it| NewJob::new(it.to_string()))).await;
+    ok(&cluster, &words("set small --create --max-items 37"));
+    let mut client = QueuesClient::new(cluster.replicas[0].channel().await);
+    let to_small = ChangeJobsRequest { to_queue: "small".into(), ..request(Change::Move) };
+    let page = client.change_jobs(to_small.clone()).await.unwrap().into_inner();
+    assert_eq!((page.found, page.changed), (37, 37));
+    let rest = ChangeJobsRequest { page_token: page.next_page_token, ..to_small };
+    assert_eq!(client.change_jobs(rest.clone()).await.unwrap_err().code(), Code::ResourceExhausted);
+    ok(&cluster, &words("set small --max-items 0"));
+    let done = last_page(&cluster, rest).await;
+    assert_eq!((done.found, done.changed, left_out(&done)), (100, 100, Vec::new()));
+}
+
+#[tokio::test]
+async fn a_request_that_could_change_more_than_it_names_is_refused() {
+    let cluster = Cluster::start_with(1, &[QUICK]).await;
+    ok(&cluster, &words("send q a"));
+    let mut client = QueuesClient::new(cluster.replicas[0].channel().await);
+    let filter =
+        Some(ftqueue::testing::proto::ItemFilter { states: vec![77], ..Default::default() });
+    for wrong in [
+        request(Change::Unspecified),
+        ChangeJobsRequest { change: 77, ..request(Change::Remove) },
+        ChangeJobsRequest { filter, ..request(Change::Remove) },
+        ChangeJobsRequest { to_queue: "other".into(), ..request(Change::Remove) },
+        ChangeJobsRequest { failed_only: true, ..request(Change::Remove) },
+        ChangeJobsRequest { page_token: "?".into(), ..request(Change::Remove) },
+    ] {
+        assert_eq!(
+            client.change_jobs(wrong.clone()).await.unwrap_err().code(),
+            Code::InvalidArgument,
+            "{wrong:?}"
+        );
+    }
+    let done =
+        last_page(&cluster, ChangeJobsRequest { ids: vec![0, 9], ..request(Change::Remove) }).await;
+    assert_eq!((done.changed, left_out(&done)), (0, vec![(Why::NoSuchJob, 2)]));
+    assert_eq!(bodies(&cluster, "q"), serde_json::json!(["a"]));
+}
