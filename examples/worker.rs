@@ -5,8 +5,8 @@ use std::error::Error;
 use std::fs::File;
 use std::io::{self, Write as _};
 use std::path::Path;
-use std::time::Duration;
-use std::{env, fmt};
+use std::time::{Duration, UNIX_EPOCH};
+use std::{env, fmt, fs, iter};
 
 use ftqueue::{Client, ClientOptions, Flow, Job, NewJob, Release, Spawn, Worker};
 use rustix::process::{Signal, getpid, kill_process};
@@ -137,26 +137,101 @@ async fn flow_task(job: &Flow, arguments: Arguments) -> Result<Value, Release> {
         }
         "forget" => job.spawn(Spawn::new("parts", "other"), [0], task("square")).await?.into(),
         "total" => json!(arguments.results.iter().sum::<u64>() + arguments.plus),
-        "mistake" => mistake(job, &arguments.kind).await?.into(),
+        "mistake" if arguments.kind == "twice" => {
+            job.step("a", async { Ok(()) }).await?;
+            job.step("a", async { Ok(Value::Null) }).await?
+        }
+        "play" => {
+            let calls: Vec<Value> = serde_json::from_slice(&fs::read("play.json")?)?;
+            let mut outcomes = Vec::new();
+            play(job, &calls.into(), &mut outcomes).await?;
+            outcomes.into()
+        }
         _ => return Err(job.unknown_task()),
     })
 }
 
-/// What a flow must not do.
-async fn mistake(job: &Flow, kind: &str) -> Result<(), Release> {
-    let steps: &[&str] = match kind {
-        "twice" => &["a", "a"],
-        "code" if is_open() => &["new"],
-        "code" => &["old"],
-        _ => &[],
-    };
-    for name in steps {
-        job.step(name, async { Ok(()) }).await?;
+/// Makes the calls of an array, and adds their outcomes.
+async fn play(job: &Flow, calls: &Value, outcomes: &mut Vec<Value>) -> Result<(), Release> {
+    for call in calls.as_array().into_iter().flatten() {
+        let seconds = |key: &str| call[key].as_f64().map(|it| Duration::from_secs_f64(it.max(0.0)));
+        if let Some(name) = call["step"].as_str() {
+            match job.step(name, work(job, name, call)).await {
+                Ok(text) if call["size"].is_u64() => outcomes.push(text.len().into()),
+                Ok(text) => outcomes.push(text.into()),
+                Err(error) if call["else"].is_array() => {
+                    if error.step_failed().is_some_and(|it| it.message.contains("declined")) {
+                        outcomes.push("caught".into());
+                    }
+                    Box::pin(play(job, &call["else"], outcomes)).await?;
+                    if call["raise"] == true {
+                        return Err(error);
+                    }
+                }
+                Err(error) => return Err(error),
+            }
+        } else if let Some(count) = call["steps"].as_u64() {
+            let mut sum = 0;
+            for n in 0..count {
+                sum += job.step(&format!("s{n}"), async { Ok(n) }).await?;
+            }
+            outcomes.push(sum.into());
+        } else if let Some(time) = seconds("sleep") {
+            job.sleep(time).await?;
+        } else if let Some(time) = seconds("until") {
+            job.sleep_until(UNIX_EPOCH + time).await?;
+        } else if let Some(names) = call["wait"].as_array() {
+            let names: Vec<_> = names.iter().filter_map(Value::as_str).collect();
+            let signal = match names[..] {
+                [name] => job.wait_for::<Value>(name, seconds("timeout")).await,
+                _ => job.wait_for_any(&names, seconds("timeout")).await,
+            };
+            match signal {
+                Ok(Ok(signal)) if names.len() == 1 => outcomes.push(signal.value),
+                Ok(Ok(signal)) => outcomes.push(json!([signal.name, signal.value])),
+                _ if call["swallow"].is_array() => {
+                    note("swallowed", job)?;
+                    Box::pin(play(job, &call["swallow"], outcomes)).await?;
+                }
+                Ok(Err(_)) => outcomes.push("timeout".into()),
+                Err(error) => return Err(error),
+            }
+        } else if let Some(name) = call["loop"].as_str() {
+            let mut count = 0;
+            while job.wait_for::<Value>(name, None).await??.value != "end" {
+                count += 1;
+            }
+            outcomes.push(count.into());
+        } else if let Some(name) = call["added"].as_str() {
+            let branch = if job.added(name) { "then" } else { "else" };
+            Box::pin(play(job, &call[branch], outcomes)).await?;
+        } else if let Some(name) = call["spawn"].as_str() {
+            let options = Spawn::new(name, call["queue"].as_str().unwrap_or("jobs"));
+            let inputs = 0..call["count"].as_u64().unwrap_or_default();
+            if call["lazy"] == true {
+                let read = iter::once_with(|| note("input", job).map(|()| inputs));
+                job.spawn(options, read.flatten().flatten(), task("square")).await?;
+            } else {
+                job.spawn(options, inputs, task("square")).await?;
+            }
+        } else if let Some(name) = call["send"].as_str() {
+            job.send(name, "other", task("square")(3)).await?;
+        } else if call["join"] == true {
+            outcomes.push(job.join::<u64>().await?.iter().sum::<u64>().into());
+        }
     }
-    let n = u64::from(kind == "input" && is_open());
-    job.spawn(Spawn::new("parts", "other"), [n], task("square")).await?;
-    let joined = job.join::<u64>().await;
-    if kind == "caught" { Ok(()) } else { joined.map(drop) }
+    Ok(())
+}
+
+/// The work of a step of `play`.
+async fn work(job: &Job, name: &str, call: &Value) -> Result<String, Release> {
+    note(&format!("step:{name}"), job)?;
+    match (call["fail"].as_str().filter(|_| !is_open()), call["size"].as_u64()) {
+        (Some("reject"), _) => Err(Release::failed("declined").dead()),
+        (Some(_), _) => Err(Release::failed("declined")),
+        (None, Some(size)) => Ok("x".repeat(size.try_into()?)),
+        (None, None) => Ok(name.to_owned()),
+    }
 }
 
 fn task(name: &str) -> impl Fn(u64) -> NewJob {

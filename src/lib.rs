@@ -33,8 +33,8 @@ pub use client::{
     LeftDead, LeftDeadReason, Moved, Named, NewJob, NewSchedule, NewSignal, NewSubscription,
     Outcome, Overrides, Page, Policy, Progress, Published, QueueInfo, QueueUpdate, Rate,
     ReceiveOptions, Received, Release, Results, ResultsOf, RetryMode, Save, Saved, Schedule,
-    Selection, Sent, Signal, SignalValue, SignalWait, Signalled, Spawn, Subscription, Target,
-    TestServer, TimedOut, Trouble, WaitState, Worker,
+    Selection, Sent, Signal, SignalValue, SignalWait, Signalled, Spawn, StepFailed, Subscription,
+    Target, TestServer, TimedOut, Trouble, WaitState, Worker,
 };
 pub use model::operation::{QueueId, RequestName};
 

@@ -74,8 +74,8 @@ pub use queues::{
     ItemState, Job, JobFailure, JobId, JobSource, KeyInfo, Leases, LeftDead, LeftDeadReason, Moved,
     NewJob, NewSchedule, NewSignal, NewSubscription, Overrides, Page, Policy, Progress, Published,
     QueueInfo, QueueUpdate, Rate, ReceiveOptions, Received, Release, Results, ResultsOf, RetryMode,
-    Save, Saved, Schedule, Selection, Signal, SignalWait, Signalled, Subscription, Target,
-    WaitState,
+    Save, Saved, Schedule, Selection, Signal, SignalWait, Signalled, StepFailed, Subscription,
+    Target, WaitState,
 };
 pub(crate) use queues::{is_removed_first, publish_request, push_request};
 pub use test_server::{Sent, TestServer};

@@ -1,6 +1,7 @@
 //! Jobs as they are sent and received, and the options of a receive.
 
 use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime};
 
 use super::saved::{Children, JobFailure, JobId, Progress, Saved};
@@ -96,6 +97,14 @@ impl NewJob {
         self
     }
 
+    /// With [`Self::replace`]: it is due at most this long after the first job that it replaces was sent, also through others.
+    /// So a stream of sends cannot delay the work for ever: 1 ms to 366 days.
+    #[must_use]
+    pub fn max_delay(mut self, delay: Duration) -> Self {
+        self.0.max_delay = Some(duration(delay));
+        self
+    }
+
     /// Its own [`keep_keys`](crate::QueueUpdate::keep_keys). It counts only in a queue that has neither that nor a `key_window`.
     #[must_use]
     pub fn keep_key(mut self, time: Duration) -> Self {
@@ -185,9 +194,12 @@ pub struct Job {
     source: Option<Box<JobSource>>,
     saved: Option<Box<Saved>>,
     parent: Option<Box<JobId>>,
-    /// With the dead job's checkpoint.
-    failure: Option<Box<(JobFailure, Vec<u8>)>>,
+    /// With the dead job's checkpoint, and the length of its archive.
+    failure: Option<Box<(JobFailure, Vec<u8>, u64, Archive)>>,
 }
+
+/// A worker fills it in for all clones of a job.
+type Archive = Arc<OnceLock<Vec<u8>>>;
 
 /// The queue in which a job died. If it has died in several, this is the first one.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -323,13 +335,18 @@ impl Job {
 
     /// If it is a [failure handler's](crate::QueueUpdate::on_failure) job: the death that it is for.
     pub fn failure(&self) -> Option<&JobFailure> {
-        self.failure.as_deref().map(|(failure, _)| failure)
+        self.failure.as_deref().map(|(failure, ..)| failure)
     }
 
     /// If it is a failure handler's job that a worker has received: the dead job's checkpoint. [`Self::failure_step`] reads that
     /// of a flow.
     pub fn failure_checkpoint(&self) -> &[u8] {
-        self.failure.as_deref().map_or(&[], |(_, checkpoint)| checkpoint)
+        self.failure.as_deref().map_or(&[], |(_, checkpoint, ..)| checkpoint)
+    }
+
+    /// The length of the dead job's archive and its place, if it has one.
+    pub(in crate::client) fn failure_archive(&self) -> Option<(u64, &Archive)> {
+        self.failure.as_deref().filter(|it| it.2 > 0).map(|(.., bytes, archive)| (*bytes, archive))
     }
 
     /// If it is dead or a dead letter, and gets a failure handler: how far that is.
@@ -351,6 +368,11 @@ impl Job {
     /// That job, if the caller can read its queue. Only a listed job can say so.
     pub fn parent(&self) -> Option<&JobId> {
         self.parent.as_deref()
+    }
+
+    /// Whether a received job is dead if this attempt fails.
+    pub(in crate::client) fn has_no_attempt_after(&self, attempt: u32) -> bool {
+        self.max_attempts.is_some_and(|most| (1..=attempt).contains(&most))
     }
 
     /// Whether a received job can have more than one attempt.
@@ -397,8 +419,8 @@ impl From<proto::Item> for Job {
             saved: item.saved.map(|saved| Box::new(saved.into())),
             parent: item.parent.map(|it| Box::new(JobId { queue: it.queue, id: it.id })),
             failure: item.failure.map(|mut it| {
-                let checkpoint = std::mem::take(&mut it.checkpoint);
-                Box::new((it.into(), checkpoint))
+                let (checkpoint, bytes) = (std::mem::take(&mut it.checkpoint), it.archive_bytes);
+                Box::new((it.into(), checkpoint, bytes, Archive::default()))
             }),
         }
     }

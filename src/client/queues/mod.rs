@@ -33,7 +33,7 @@ pub use self::leases::Leases;
 pub use self::moves::Moved;
 pub use self::overrides::Overrides;
 pub(super) use self::receive::Unanswered;
-pub use self::release::Release;
+pub use self::release::{Release, StepFailed};
 pub(super) use self::retry::Skipped;
 pub use self::retry::{LeftDead, LeftDeadReason, RetryMode};
 pub use self::save::{ChildResult, Results, ResultsOf, Save};
@@ -126,19 +126,12 @@ impl Client {
         leases: &[u64],
         release: Release,
     ) -> Result<Answered<Vec<u64>>, CallError> {
-        let Release { error, delay, untried, dead, snooze, not_begun, summary: _, traceback: _ } =
-            release;
-        let (leases, delay) = (leases.to_vec(), delay.map(duration));
-        let request = ReleaseRequest {
-            leases,
-            error,
-            delay,
-            untried,
-            dead,
-            snooze,
-            not_begun,
-            ..Default::default()
-        };
+        let Release { error, delay, untried, dead, snooze, not_begun, misfit, .. } = release;
+        let (leases, delay, misfit) = (leases.to_vec(), delay.map(duration), misfit.into());
+        let mut request = ReleaseRequest { leases, error, misfit, ..Default::default() };
+        if misfit == 0 {
+            request = ReleaseRequest { delay, untried, dead, snooze, not_begun, ..request };
+        }
         self.call(request).await.typed(|answer| Some(answer.lost))
     }
 

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use super::causes::{chain, describe, shortened};
 use super::jobs::Job;
-use crate::model::operation::work::limits::MAX_TRACEBACK;
+use crate::model::operation::work::limits::{MAX_ERROR, MAX_TRACEBACK};
+use crate::net::proto::release_request::Misfit;
 
 /// Why an item is given back, and what becomes of it.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
@@ -17,9 +18,22 @@ pub struct Release {
     pub(in crate::client) dead: bool,
     pub(in crate::client) snooze: bool,
     pub(in crate::client) not_begun: bool,
+    /// If it is set, the cluster gets only this and the error.
+    pub(in crate::client) misfit: Misfit,
+    pub(in crate::client) step: Option<Box<StepFailed>>,
     /// What a worker logs in place of the error.
     pub(in crate::client) summary: Option<String>,
     pub(in crate::client) traceback: Traceback,
+}
+
+/// The error of a [step](crate::Flow::step), as each run of its flow sees it.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct StepFailed {
+    /// The step's name.
+    pub name: String,
+    /// The first 1,000 bytes of the error's text.
+    pub message: String,
 }
 
 /// What a worker sends to the job history after the release; empty for none. It has no effect on the job, so all are equal.
@@ -61,6 +75,27 @@ impl Release {
         Self { snooze: true, ..Self::untried() }.because("snoozed").delay(delay)
     }
 
+    /// This worker's code cannot run the job, for this reason. During a deploy, another worker may. The cluster chooses the
+    /// delay, and this costs no attempt for a day after the job was due. If the job has a checkpoint, it never does.
+    pub fn misfit(why: impl AsRef<str>) -> Self {
+        Self { misfit: Misfit::Code, ..Self::not_begun().because(why) }
+    }
+
+    /// The cluster has no room for what the job must save or send.
+    pub(in crate::client) fn no_room(why: String) -> Self {
+        Self { misfit: Misfit::Room, ..Self::untried().because(why) }
+    }
+
+    /// Which step has given this error, if one has. Unlike the rest of the error, this is the same in a later run.
+    pub fn step_failed(&self) -> Option<&StepFailed> {
+        self.step.as_deref()
+    }
+
+    pub(in crate::client) fn of_step(self, name: &str) -> Self {
+        let message = self.error[..self.error.floor_char_boundary(MAX_ERROR)].to_owned();
+        Self { step: Some(Box::new(StepFailed { name: name.to_owned(), message })), ..self }
+    }
+
     /// Appends a reason to the last error, as in `snoozed: rate limited`.
     #[must_use]
     pub fn because(mut self, why: impl AsRef<str>) -> Self {
@@ -74,13 +109,14 @@ impl Release {
     /// The next attempt can begin after this time: up to 366 days.
     #[must_use]
     pub fn delay(self, delay: Duration) -> Self {
-        Self { delay: Some(delay), ..self }
+        Self { delay: Some(delay), misfit: Misfit::Unspecified, ..self }
     }
 
     /// The failure is permanent: the item is dead at once, with no further attempt.
     #[must_use]
     pub fn dead(self) -> Self {
-        Self { dead: true, untried: false, snooze: false, not_begun: false, ..self }
+        let misfit = Misfit::Unspecified;
+        Self { dead: true, untried: false, snooze: false, not_begun: false, misfit, ..self }
     }
 
     /// Where the attempt has failed. A [`Worker`](crate::Worker) sends it to the job history, cut in the middle to 16,000 bytes.

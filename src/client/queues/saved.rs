@@ -91,6 +91,8 @@ pub struct Saved {
     pub version: u64,
     /// Its checkpoint. It is empty in a list of jobs.
     pub checkpoint: Vec<u8>,
+    /// How many bytes of its log have outgrown the checkpoint, and are in its archive.
+    pub archive_bytes: u64,
     /// Its progress, if it has reported any.
     pub progress: Option<Progress>,
     /// Its children, if it has ever started any.
@@ -172,6 +174,7 @@ impl From<proto::Saved> for Saved {
         Self {
             version: saved.version,
             checkpoint: saved.checkpoint,
+            archive_bytes: saved.archive_bytes,
             progress: saved.progress.map(|it| Progress { done: it.done, total: it.total }),
             children: saved.children.map(Children::from),
             wait: saved.wait,

@@ -71,6 +71,8 @@ pub struct Signal {
 pub struct SignalWait {
     /// The signal's name. None for a sleep.
     pub name: Option<String>,
+    /// The further signals that end it.
+    pub other_names: Vec<String>,
     /// When its timeout ends, if it has one.
     pub end_time: Option<SystemTime>,
     /// What has become of it.
@@ -83,7 +85,7 @@ pub struct SignalWait {
 pub enum WaitState {
     /// The job is not delivered.
     Waiting,
-    /// The first of the job's signals with this name has ended it.
+    /// The first of the job's signals with one of its names has ended it.
     Signalled,
     /// Its time is over.
     TimedOut,
@@ -141,6 +143,11 @@ impl From<proto::SignalWait> for SignalWait {
             signal_wait::State::TimedOut => WaitState::TimedOut,
             signal_wait::State::Unspecified => WaitState::Unknown,
         };
-        Self { name: given(wait.name), end_time: time(wait.end_time), state }
+        Self {
+            name: given(wait.name),
+            other_names: wait.other_names,
+            end_time: time(wait.end_time),
+            state,
+        }
     }
 }

@@ -14,7 +14,6 @@ use super::finish::Ending;
 use super::leases::{Asked, Unkept};
 use super::pace::Pace;
 use super::panics::Place;
-use super::patience::{Returns, Turns};
 use super::results::Committer;
 use super::saver::Stop;
 use super::tracebacks::Tracebacks;
@@ -30,8 +29,6 @@ pub(super) type Attempts = JoinSet<Option<(Job, Asked)>>;
 /// What the attempts of one run of a worker share.
 pub(super) struct Shared {
     pub(super) pace: Pace,
-    pub(super) turns: Turns,
-    pub(super) returns: Returns,
     pub(super) cancellations: Cancellations,
     pub(super) committer: Committer,
     pub(super) tracebacks: Tracebacks,
@@ -45,7 +42,7 @@ pub(super) struct Attempt {
     pub(super) shared: Arc<Shared>,
     /// Whether the job has finished a step, so that the cluster counts this attempt as the first.
     pub(super) is_first_again: AtomicBool,
-    /// Whether the job's failure has cost it a follow-up, or a call in its error path.
+    /// Whether the job's failure has cost it a follow-up.
     pub(super) has_discarded: AtomicBool,
     /// Locked while a finished step is saved. A time limit waits for that, or an outage would make the step run again.
     pub(super) saving: Mutex<()>,

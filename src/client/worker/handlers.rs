@@ -1,11 +1,12 @@
-//! Turns on the failure handlers of a worker's tasks in its queues.
+//! Turns on the failure handlers of a worker's tasks in its queues, and prepares their jobs.
 
 use std::mem::take;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::sleep;
 
-use super::saver::is_full;
+use super::saver::{Saver, Stop, is_full};
 use super::{PAUSE, Trouble, Worker};
 use crate::client::{CallError, Job, Release};
 use crate::net::proto::{GetQueueRequest, SetQueueRequest};
@@ -64,6 +65,18 @@ impl Worker {
         let on_failure = self.handled.iter().map(|task| (task.clone(), true)).collect();
         let request = SetQueueRequest { queue: queue.to_owned(), on_failure, ..Default::default() };
         self.client.call(request).await.typed(Some).map(drop)
+    }
+
+    /// Fetches the dead job's archive for [`Job::failure_step`], if this is a handler and there is one.
+    pub(super) fn read_dead_steps(
+        &self,
+        job: &Job,
+    ) -> Option<impl Future<Output = Result<(), Stop>> + use<>> {
+        let (bytes, archive) = job.failure_archive()?;
+        let (saver, archive) = (Saver::new(Arc::new(self.clone()), job), archive.clone());
+        Some(Box::pin(
+            async move { saver.archive(bytes, true).await.map(|it| drop(archive.set(it))) },
+        ))
     }
 
     /// Any sender can name a handler's task, but only the cluster can set the failure.

@@ -10,7 +10,6 @@ mod leases;
 mod name;
 mod pace;
 mod panics;
-mod patience;
 mod release;
 mod results;
 mod saver;
@@ -313,8 +312,6 @@ impl Worker {
             committer,
             pace: Pace::new(&self.queues, self.max_backoff),
             tracebacks: tracebacks::Tracebacks::default(),
-            turns: patience::Turns::default(),
-            returns: patience::Returns::default(),
             cancellations: Cancellations::new(&self.client),
             is_stopping: AtomicBool::new(false),
             is_wary: AtomicBool::new(false),
@@ -338,8 +335,12 @@ impl Worker {
                           alive: Option<oneshot::Sender<()>>| {
             let attempt = Arc::new(Attempt::new(shared.clone()));
             let running = job(item.clone(), attempt.clone());
+            let reading = self.read_dead_steps(&item);
             let running = async move {
                 let _alive = alive;
+                if let Some(reading) = reading {
+                    reading.await?;
+                }
                 running.await
             };
             jobs.spawn(self.clone().see_through(item, since, running, attempt));
@@ -498,7 +499,9 @@ impl Worker {
         }
         match (&self.tell, trouble) {
             (Some(tell), _) => tell(trouble),
-            (None, Trouble::Postponed { .. } | Trouble::Declared(_)) => tracing::info!("{trouble}"),
+            (None, Trouble::Postponed { .. } | Trouble::Misfit { .. } | Trouble::Declared(_)) => {
+                tracing::info!("{trouble}")
+            }
             (None, Trouble::Undeclared { .. }) => tracing::error!("{trouble}"),
             (None, _) => tracing::warn!("{trouble}"),
         }

@@ -6,10 +6,10 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use super::attempt::Attempt;
-use super::patience::OTHER_CODE;
 use super::{PAUSE, Trouble, Worker};
 use crate::client::{Job, Release};
 use crate::model::operation::work::limits::{MAX_AHEAD, MAX_ERROR};
+use crate::net::proto::release_request::Misfit;
 
 impl Worker {
     /// Reports how a job has ended and gives it back, however long no replica can be reached.
@@ -20,14 +20,10 @@ impl Worker {
             first
         });
         let item = first.as_ref().unwrap_or(job);
-        let (traceback, mut release) = (traceback_of(&release), within_limit(release));
-        if release.not_begun || release.untried && release.error.starts_with(OTHER_CODE) {
-            release.delay = release.delay.map(|delay| attempt.shared.returns.spread(delay));
-        }
+        let (traceback, release) = (traceback_of(&release), within_limit(release));
         let why = release.summary.as_ref().unwrap_or(&release.error);
         if !release.untried {
-            let is_at_limit = |most| (1..=item.attempts).contains(&most);
-            let is_last = release.dead || job.max_attempts().is_some_and(is_at_limit);
+            let is_last = release.dead || job.has_no_attempt_after(item.attempts);
             self.tell(Trouble::AttemptFailed { item, error: why, is_last });
             if is_last && attempt.has_discarded.load(Ordering::Relaxed) {
                 self.tell(Trouble::Discarded(item));
@@ -35,6 +31,8 @@ impl Worker {
             if let Some(pause) = attempt.shared.pace.failed(&item.queue, item.id) {
                 self.tell(Trouble::Slowed(pause));
             }
+        } else if release.misfit != Misfit::Unspecified {
+            self.tell(Trouble::Misfit { item, why });
         } else if !why.is_empty() {
             self.tell(Trouble::Postponed { item, why, delay: release.delay.unwrap_or_default() });
         }

@@ -7,12 +7,12 @@ use std::time::{Duration, SystemTime};
 use tokio::sync::{Mutex, watch};
 use tokio::time::{Instant, sleep};
 
-use super::patience::{OTHER_CODE, first_due, next_try_for_permission, next_try_for_space};
 use super::{FIRST_PAUSE, PAUSE, Trouble, Worker};
 use crate::client::{Answered, CallError, Children, Job, Release, Results, ResultsOf};
+use crate::net::proto::release_request::Misfit;
 use crate::net::proto::{
-    Join, ListResultsRequest, Progress, SaveRequest, SaveResponse, SignalWait, Verdict,
-    list_results_request,
+    Join, ListResultsRequest, Progress, ReadArchiveRequest, SaveRequest, SaveResponse, SignalWait,
+    Verdict, list_results_request,
 };
 
 /// How long work that must not be repeated waits for space. Parents and results can hold that space, so not for ever.
@@ -45,13 +45,12 @@ impl From<Release> for Stop {
 pub(super) enum Wait {
     /// That at most so many are live.
     Children(u64),
-    /// Its name, which is empty for a sleep, and the timeout.
-    Signal(String, Option<Duration>),
+    /// Or for the end of a sleep.
+    Signal(SignalWait),
 }
 
 pub(super) struct Saver {
     pub(super) worker: Arc<Worker>,
-    pub(super) due: Option<SystemTime>,
     pub(super) can_run_twice: bool,
     pub(super) expiry: Option<SystemTime>,
     lease: u64,
@@ -64,7 +63,7 @@ struct Sent {
     version: u64,
     /// A late try of it can still be executed. Another request of its version would then pass for a repeat.
     pending: Option<SaveRequest>,
-    /// The length of the latest checkpoint, saved or not.
+    /// The length of the latest checkpoint with its part of the archive, saved or not.
     length: usize,
     /// Of the latest response.
     children: Children,
@@ -76,7 +75,6 @@ impl Saver {
         let children = job.children().unwrap_or_default();
         Self {
             worker,
-            due: first_due(job),
             can_run_twice: job.can_run_twice(),
             expiry: job.expire_time(),
             lease: job.lease,
@@ -94,7 +92,7 @@ impl Saver {
         let mut noted = self.progress.subscribe();
         while noted.wait_for(Option::is_some).await.is_ok() {
             match self.save(SaveRequest::default()).await {
-                Ok(()) | Err(Stop::Release(Release { snooze: true, .. })) => {
+                Ok(()) | Err(Stop::Release(Release { misfit: Misfit::Room, .. })) => {
                     sleep(REPORT_EVERY).await
                 }
                 Err(_) => break,
@@ -105,18 +103,18 @@ impl Saver {
 
     /// Adds the lease, the version and the progress. Can be dropped: the next call then completes this one.
     pub(super) async fn save(&self, request: SaveRequest) -> Result<(), Stop> {
-        self.save_part(request, |_| {}).await.map(drop)
+        self.save_part(request, |_, _| None).await.map(drop)
     }
 
-    /// While its children find no space, `halve` takes some out of the request. This then also gives the refusal.
+    /// If only so many children fit, `trim` takes the others out of the request, and gives its checkpoint. This then also gives the refusal.
     /// A late try of any of these requests can be the one that counts, so the run must end.
     pub(super) async fn save_part(
         &self,
         request: SaveRequest,
-        halve: impl FnMut(&mut SaveRequest),
+        trim: impl FnMut(&mut SaveRequest, usize) -> Option<Vec<u8>>,
     ) -> Result<(Children, Option<CallError>), Stop> {
         let sent = &mut *self.sent.lock().await;
-        match self.send(sent, request, halve).await {
+        match self.send(sent, request, trim).await {
             Ok(refusal) => Ok((sent.children, refusal)),
             Err(error) => Err(self.cannot_save(sent, &error)),
         }
@@ -127,15 +125,10 @@ impl Saver {
         let mut request = SaveRequest::default();
         match wait {
             Wait::Children(live) => request.wait = Some(live),
-            Wait::Signal(name, timeout) => {
-                // The cluster refuses the longest one, and names the field.
-                let longest = prost_types::Duration { seconds: i64::MAX, nanos: 0 };
-                let timeout = timeout.map(|it| it.try_into().unwrap_or(longest));
-                request.wait_for = Some(SignalWait { name, timeout, ..SignalWait::default() });
-            }
+            Wait::Signal(wait) => request.wait_for = Some(wait),
         }
         let sent = &mut *self.sent.lock().await;
-        match self.send(sent, request, |_| {}).await {
+        match self.send(sent, request, |_, _| None).await {
             Ok(_) => Ok(()),
             // An earlier try can have succeeded, and the job can be running again.
             Err(error) if error.reason() == "LEASE_LOST" => Ok(()),
@@ -147,9 +140,10 @@ impl Saver {
         &self,
         sent: &mut Sent,
         request: SaveRequest,
-        mut halve: impl FnMut(&mut SaveRequest),
+        mut trim: impl FnMut(&mut SaveRequest, usize) -> Option<Vec<u8>>,
     ) -> Result<Option<CallError>, CallError> {
-        sent.length = request.checkpoint.as_ref().map_or(sent.length, Vec::len);
+        sent.length =
+            request.checkpoint.as_ref().map_or(sent.length, |it| it.len() + request.archive.len());
         if let Some(earlier) = &sent.pending {
             self.call(earlier).await?;
         }
@@ -161,10 +155,11 @@ impl Saver {
         let response = loop {
             match self.call(save).await {
                 Err(error) if is_full(&error) && !save.children.is_empty() => {
-                    halve(save);
-                    // It is not this parent's turn, so fewer children would be refused too.
-                    while is_for_flows(&error) && !save.children.is_empty() {
-                        halve(save);
+                    let fits = error.metadata().get("fits").and_then(|it| it.parse().ok());
+                    save.checkpoint =
+                        fits.filter(|_| refusal.is_none()).and_then(|it| trim(save, it));
+                    if save.checkpoint.is_none() {
+                        *save = SaveRequest { lease, version, progress, ..SaveRequest::default() };
                     }
                     // Only a wait needs to know which try has counted. An empty save would make a new flow hold memory.
                     if save.children.is_empty() && sent.children.live == 0 {
@@ -196,12 +191,28 @@ impl Saver {
             return cannot("save", error);
         }
         let why = format!("{NO_SPACE}{} bytes: {}", sent.length, error.message());
-        Release::snooze(next_try_for_space(self.due)).because(why).into()
+        Release::no_room(why).into()
+    }
+
+    /// The job's archive, or that of the dead job, which has so many bytes.
+    pub(super) async fn archive(&self, bytes: u64, of_failure: bool) -> Result<Vec<u8>, Stop> {
+        let mut all = Vec::new();
+        while (all.len() as u64) < bytes {
+            let request =
+                ReadArchiveRequest { lease: self.lease, offset: all.len() as u64, of_failure };
+            let ask = || async { self.worker.client.call(request).await.typed(Some) };
+            let data = self.read("read its saved steps", ask).await?.data;
+            if data.is_empty() {
+                return Err(Release::failed("cannot read its saved steps: they end early").into());
+            }
+            all.extend(data);
+        }
+        Ok(all)
     }
 
     pub(super) async fn results_after(&self, number: u64) -> Result<Results, Stop> {
         let list = || self.worker.client.list_results(ResultsOf::Lease(self.lease), PAGE, number);
-        self.read(list).await
+        self.read("read its results", list).await
     }
 
     /// None if children are live again, or have given results after this number.
@@ -209,21 +220,18 @@ impl Saver {
         let by = Some(list_results_request::By::Lease(self.lease));
         let request = ListResultsRequest { by, after, page_size: 1, join: Some(join) };
         let ask = || async { self.worker.client.call(request.clone()).await.typed(Some) };
-        Ok(self.read(ask).await?.verdict)
+        Ok(self.read("read its results", ask).await?.verdict)
     }
 
-    async fn read<T, F>(&self, list: impl Fn() -> F) -> Result<T, Stop>
+    async fn read<T, F>(&self, what: &str, list: impl Fn() -> F) -> Result<T, Stop>
     where
         F: Future<Output = Result<Answered<T>, CallError>>,
     {
         // A grant can take days, so the job does not wait for it in its slot.
         let is_denied = |error: &CallError| error.code() == "PERMISSION_DENIED";
         self.insist(BRIEFLY, is_denied, list).await.map_err(|error| match is_denied(&error) {
-            true => {
-                let later = Release::untried().delay(next_try_for_permission(self.due));
-                later.because(OTHER_CODE).because(error.message()).into()
-            }
-            false => cannot("read its results", &error),
+            true => Release::misfit(error.message()).into(),
+            false => cannot(what, &error),
         })
     }
 
@@ -284,9 +292,4 @@ pub(super) fn lacks_other_right(error: &CallError) -> bool {
 
 pub(super) fn is_full(error: &CallError) -> bool {
     ["QUEUE_AT_LIMIT", "ITEMS_FULL", "QUEUES_FULL", "STORAGE_FULL"].contains(&error.reason())
-}
-
-/// Whether children were refused because flows hold much of the memory.
-pub(super) fn is_for_flows(error: &CallError) -> bool {
-    error.metadata().get("setting").is_some_and(|it| it == "flows")
 }

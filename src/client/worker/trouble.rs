@@ -53,11 +53,19 @@ pub enum Trouble<'a> {
         /// When it can run again.
         delay: Duration,
     },
+    /// A job goes back as a [misfit](crate::Release::misfit), or because the cluster has no room for it. The cluster chooses the delay.
+    #[non_exhaustive]
+    Misfit {
+        /// The job.
+        item: &'a Job,
+        /// What does not fit.
+        why: &'a str,
+    },
     /// The job is a [suspect](crate::Job::is_suspect), so the worker runs it alone.
     Suspect(&'a Job),
     /// A [fold](crate::Flow::fold) of this job cannot free its results, because an earlier join needs its own in each run.
     ResultsKept(&'a Job),
-    /// The job is dead. The follow-ups of its last attempt were not sent, or calls in its error path were not made.
+    /// The job is dead. The follow-ups of its last attempt were not sent.
     Discarded(&'a Job),
     /// The job has noted follow-ups, and now [waits](crate::Flow::wait_for) for a signal. They are sent only when it is done.
     FollowUpsHeld(&'a Job),
@@ -123,18 +131,22 @@ impl fmt::Display for Trouble<'_> {
                 about(f, "", item, &format!("can run again in {delay:?}"))?;
                 write!(f, "{}; this attempt does not count", shown(why))
             }
+            Self::Misfit { item, why } => {
+                about(f, "", item, "cannot run here now")?;
+                write!(f, "{}; it is offered again later", shown(why))
+            }
             Self::ResultsKept(item) => {
                 about(f, "", item, "keeps all results of its fold in memory")?;
                 f.write_str("a join comes before the fold; make that a fold too")
             }
             Self::Discarded(item) => {
                 about(f, "", item, "is dead")?;
-                f.write_str("its follow-ups, and any steps after its error, were discarded; to act on a death, use on_failure")
+                f.write_str("its follow-ups were discarded; to act on a death, use on_failure")
             }
             Self::FollowUpsHeld(item) => {
                 about(f, "", item, "waits for a signal")?;
                 f.write_str(
-                    "it sends its follow-ups only when it is done; to send a job now, use spawn",
+                    "it sends its follow-ups only when it is done; to send a job now, use Flow::send",
                 )
             }
             Self::SignalDropped { item, why } => {

@@ -139,7 +139,7 @@ fn failure(JobFailure { queue, id, task, key, cause, error, attempts }: &JobFail
     json!({ "queue": queue, "id": id, "task": task, "key": key, "cause": cause, "error": error, "attempts": attempts })
 }
 
-fn wait_for(SignalWait { name, end_time, state }: &SignalWait) -> Value {
+fn wait_for(SignalWait { name, end_time, state, .. }: &SignalWait) -> Value {
     let state = match state {
         WaitState::Waiting => "waiting",
         WaitState::Signalled => "signalled",

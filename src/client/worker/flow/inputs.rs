@@ -69,11 +69,6 @@ impl Inputs {
         again.last_fields.compare(&self.last_fields)?;
         Ok(again)
     }
-
-    /// Makes room in the checkpoint. Later runs then check only the count.
-    pub(super) fn forget_fields(&mut self) {
-        (self.fields, self.last_fields) = Default::default();
-    }
 }
 
 /// Hashes of the arguments of some children. They are sums, so the order of keys does not count. Nor does the order in an array,

@@ -9,8 +9,9 @@ use serde_json::Value;
 
 use super::Flow;
 use super::log::FAILED;
-use super::run::{Run, Turn};
+use super::run::Run;
 use super::spawn::Spawn;
+use super::turn::Turn;
 use crate::client::worker::results::Labelled;
 use crate::client::{ChildResult, NewJob, Release, Trouble};
 use crate::net::proto::{Join, SaveRequest, Verdict};
@@ -43,13 +44,14 @@ impl Flow {
     /// A child that was skipped for its key gives that key's kept result. A child without a result is no failure if `T`
     /// accepts `null` for it, as an `Option` or `()` does.
     ///
-    /// The worker needs `read` or `work` on the children's queues. Without that, the job waits until it is granted.
+    /// The worker needs `read` or `work` on the children's queues. Without that, the job waits until it is granted. If a result
+    /// is no `T`, it waits for other code.
     ///
     /// # Errors
-    /// One that ends the run, also in order to wait. Pass it on. The job is dead if a child has failed, or a result is no `T`.
+    /// The job is dead if a child has failed.
     /// [`Client::retry_with_children`](crate::Client::retry_with_children) resumes it.
     pub async fn join<T: DeserializeOwned>(&self) -> Result<Vec<T>, Release> {
-        let values = self.run.join(false).await?.value.into_iter();
+        let values = self.run.call(self.run.join(false)).await?.value.into_iter();
         Ok(values.filter_map(|value| value.or_else(|| T::deserialize(Value::Null).ok())).collect())
     }
 
@@ -62,11 +64,11 @@ impl Flow {
     pub async fn join_allowing_failures<T: DeserializeOwned>(
         &self,
     ) -> Result<Joined<Vec<Option<T>>>, Release> {
-        self.run.join(true).await
+        self.run.call(self.run.join(true)).await
     }
 
     /// A [spawn](Self::spawn) and its join, for any number of children. `add` takes each result into a value, in the order of
-    /// arrival. That value is saved as JSON, and the results are freed. So the cluster holds only one window of them.
+    /// arrival. That value is saved as JSON, of under 64 KiB, and the results are freed. So the cluster holds only one window of them.
     ///
     /// Earlier spawns must be joined first. After a join with results, a fold cannot free its own.
     ///
@@ -80,7 +82,7 @@ impl Flow {
         initial: V,
         add: impl FnMut(V, T) -> V,
     ) -> Result<V, Release> {
-        Ok(self.fold_with((options, false), inputs, job, initial, add).await?.value)
+        Ok(self.run.call(self.fold_with((options, false), inputs, job, initial, add)).await?.value)
     }
 
     /// As [`Self::fold`], but leaves out the children that have failed.
@@ -99,7 +101,7 @@ impl Flow {
         initial: V,
         add: impl FnMut(V, T) -> V,
     ) -> Result<Joined<V>, Release> {
-        self.fold_with((options, true), inputs, job, initial, add).await
+        self.run.call(self.fold_with((options, true), inputs, job, initial, add)).await
     }
 
     async fn fold_with<I: IntoIterator, V: Serialize + DeserializeOwned, T: DeserializeOwned>(
@@ -111,12 +113,11 @@ impl Flow {
         add: impl FnMut(V, T) -> V,
     ) -> Result<Joined<V>, Release> {
         let mut turn = self.run.begin("fold", &options.name)?;
-        if turn.log.needs_join {
+        if !turn.log.unjoined.labels.is_empty() {
             return Err(self
                 .run
                 .die(format!("{} follows a spawn: join that first", turn.entry.call)));
         }
-        // First, because a save says that this program fits the checkpoint.
         let mut inputs = inputs.into_iter();
         turn.pass_sent(&options, &mut inputs, &mut job)?;
         if !turn.log.replays() {
@@ -149,6 +150,14 @@ impl Run {
     /// The join of a function that has returned. Nobody gets the results, so it reads none. It saves no verdict: a later deploy
     /// can have a join in its place, which needs them.
     pub(super) async fn join_at_end(&self) -> Result<(), Release> {
+        // The calls that this code no longer makes must not hold it back.
+        if let Ok(mut log) = self.log("the return")
+            && !log.find(|it| it.call.kind == "join")
+        {
+            while log.replays() {
+                log.pass();
+            }
+        }
         let mut turn = self.begin("join", "")?;
         if !turn.log.replays() {
             if turn.log.children.live > 0 {
@@ -166,21 +175,26 @@ impl Run {
         allows_failures: bool,
     ) -> Result<Joined<Vec<Option<T>>>, Release> {
         let mut turn = self.begin("join", "")?;
-        let (replays, labels) = (turn.log.replays(), turn.log.labels.clone());
+        if turn.log.unjoined.labels.is_empty() {
+            turn.log.begin_unjoined();
+        }
+        let (replays, own) = (turn.log.replays(), turn.log.unjoined.labels.clone());
+        let labels = turn.log.labels.clone();
         if !replays && turn.log.children.live > 0 {
             return Err(self.wait(0));
         }
         let (end, got) =
             if replays { (turn.entry.through, Some(turn.entry.got)) } else { (u64::MAX, None) };
-        (turn.entry.through, turn.entry.got, turn.entry.lost) = (turn.log.through, 0, 0);
+        (turn.entry.through, turn.entry.got, turn.entry.lost) = (turn.log.unjoined.through, 0, 0);
         let (mut values, mut siblings, mut more) = (HashMap::new(), Vec::new(), true);
         while more && turn.entry.through < end {
             let page = turn.results_after(turn.entry.through).await?;
             for result in page.entries.iter().filter(|it| it.number <= end) {
-                match turn.take(result, &labels)? {
+                match turn.take(result, &labels, &own)? {
                     // A label that comes twice must not hide one that is missing.
                     Some((Some(label), value)) => {
-                        turn.entry.got -= i64::from(values.insert(label, value).is_some())
+                        let is_twice = values.insert(label, value).is_some();
+                        turn.entry.got -= i64::from(is_twice && labels.contains(&label));
                     }
                     Some((None, value)) => siblings.push(Some(value)),
                     None => {}
@@ -193,12 +207,14 @@ impl Run {
                 "results that an earlier run has joined are lost: see `ftqueue check-bodies`",
             ));
         }
+        turn.entry.through = turn.entry.through.max(turn.log.through);
         turn.log.keeps_results |= !labels.is_empty();
-        let gaps = labels.end - labels.start - values.len() as u64;
-        let needed = if accepts_null::<T>() { 0 } else { gaps };
+        let values = Vec::from_iter(own.into_iter().flatten().map(|it| (it, values.remove(&it))));
+        let gaps = values.iter().filter(|(label, it)| it.is_none() && labels.contains(label));
+        let needed = if accepts_null::<T>() { 0 } else { gaps.count() as u64 };
         let verdict = turn.judge(allows_failures, (needed, false)).await?;
         turn.end();
-        Ok(verdict.with(labels.map(|label| values.remove(&label)).chain(siblings).collect()))
+        Ok(verdict.with(values.into_iter().map(|it| it.1).chain(siblings).collect()))
     }
 }
 
@@ -208,7 +224,8 @@ impl Turn<'_> {
         &mut self,
         mut add: impl FnMut(V, T) -> V,
     ) -> Result<(), Release> {
-        let labels = self.log.labels.end..self.log.labels.end.saturating_add(self.labelled());
+        let own = [self.log.labels.end..self.log.labels.end.saturating_add(self.entry.labelled())];
+        let labels = self.log.labels.start..own[0].end;
         loop {
             let page = self.results_after(self.entry.through).await?;
             if page.entries.is_empty() {
@@ -216,7 +233,7 @@ impl Turn<'_> {
             }
             let mut value = self.value()?;
             for result in &page.entries {
-                if let Some((_, result)) = self.take(result, &labels)? {
+                if let Some((_, result)) = self.take(result, &labels, &own)? {
                     value = add(value, result);
                 }
             }
@@ -230,22 +247,27 @@ impl Turn<'_> {
         }
     }
 
-    /// Counts a result, and gives it if it belongs to these labels. That of a sibling comes without its label.
+    /// Counts a result if it has one of the entry's `labels`, and gives it if it has one of this run's `own`. They differ after a deploy
+    /// has removed a spawn or a join. That of a sibling comes without its label.
     fn take<T: DeserializeOwned>(
         &mut self,
         result: &ChildResult,
         labels: &Range<u64>,
+        own: &[Range<u64>],
     ) -> Result<Option<(Option<u64>, T)>, Release> {
         self.entry.through = result.number;
-        self.entry.lost += u64::from(result.body.is_empty());
+        self.entry.lost += u64::from(result.body.is_empty() && result.number > self.log.through);
         let Ok(Labelled::<Value> { child, value, siblings }) = serde_json::from_slice(&result.body)
         else {
             return Ok(None);
         };
-        let Some(label) = child.trim_end_matches('+').parse().ok().filter(|it| labels.contains(it))
-        else {
+        let Ok(label) = child.trim_end_matches('+').parse() else { return Ok(None) };
+        if labels.contains(&label) {
+            self.entry.got = self.entry.got.saturating_add(1 - i64::from(siblings));
+        }
+        if !own.iter().any(|it| it.contains(&label)) {
             return Ok(None);
-        };
+        }
         let unfit = |error| {
             self.run.differ(format!(
                 "the result of child {label} does not fit {}: {error}",
@@ -253,7 +275,6 @@ impl Turn<'_> {
             ))
         };
         let value = serde_json::from_value(value).map_err(unfit)?;
-        self.entry.got = self.entry.got.saturating_add(1 - i64::from(siblings));
         Ok(Some(((!child.ends_with('+')).then_some(label), value)))
     }
 
@@ -268,16 +289,18 @@ impl Turn<'_> {
             (self.log.labels.end - self.log.labels.start).saturating_sub_signed(self.entry.got);
         let (needed, lost) = (needed.min(missing), self.entry.lost);
         let join = Join { missing, needed, lost, allow_failures, has_siblings, ..Join::default() };
-        let verdict = self.verdict(self.entry.through, join).await?;
+        let failed = self.verdict(self.entry.through, join).await?;
         if is_new {
             self.save(SaveRequest::default()).await?;
         }
         self.log.joined(&self.entry);
-        Ok(verdict)
+        let skipped = self.log.skipped.saturating_sub(self.log.unjoined.skipped);
+        self.log.begin_unjoined();
+        Ok(Joined { value: (), failed, skipped })
     }
 
-    /// The cluster judges, unless the entry has its verdict. This run has read the results through the number `after`.
-    async fn verdict(&mut self, after: u64, join: Join) -> Result<Joined<()>, Release> {
+    /// Gives the failures. The cluster judges, unless the entry has its verdict. This run has read the results through the number `after`.
+    async fn verdict(&mut self, after: u64, join: Join) -> Result<u64, Release> {
         if self.entry.failed.is_none() {
             let join = Join { bad_before: self.log.bad, skipped_before: self.log.skipped, ..join };
             let verdict = match self.log.children {
@@ -295,12 +318,11 @@ impl Turn<'_> {
             (self.entry.bad, self.entry.skipped) = (bad, (bad > 0).then_some(skipped));
             (self.entry.failed, self.entry.excused) = (Some(failed), excused);
         }
-        let failed = self.entry.failed.unwrap_or(0).saturating_sub(self.entry.excused);
+        let failed = self.entry.failures() + self.log.unjoined.failures;
         // The program that saved this verdict has allowed failures.
         if failed > 0 && !join.allow_failures {
             return Err(self.run.die(format!("{failed} {FAILED}")));
         }
-        let skipped = self.log.skipped_by(&self.entry).saturating_sub(self.log.skipped);
-        Ok(Joined { value: (), failed, skipped })
+        Ok(failed)
     }
 }

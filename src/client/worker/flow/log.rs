@@ -1,18 +1,13 @@
-//! The checkpoint of a flow: one entry for each call of its function, and how far this run has come in them.
+//! Reads the entries of a flow forward: which one a call takes, and what follows from those behind the cursor.
 
-use std::collections::BTreeSet;
-use std::fmt;
+use std::collections::{BTreeSet, HashSet};
 use std::ops::Range;
-use std::time::SystemTime;
 
-use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
-use serde_json::Value;
-
-use super::inputs::Inputs;
-use crate::client::worker::results::{LONGEST, is_default};
+use super::entry::{Call, Entry};
+use super::store::Store;
+use crate::client::worker::results::LONGEST;
 use crate::client::worker::saver::NO_SPACE;
-use crate::client::{Children, Job, Release, WaitState};
+use crate::client::{Children, Job};
 
 /// The error of a failed join has these words.
 pub(super) const FAILED: &str = "of its children failed";
@@ -30,349 +25,171 @@ fn has_died_of(job: &Job, wait: &Entry) -> bool {
         && !job.last_error.contains(FAILED)
 }
 
-const FORMAT: u32 = 1;
-
-#[derive(Serialize, Deserialize, Default)]
-struct Checkpoint {
-    flow: u32,
-    /// The program whose calls these are.
-    #[serde(default, skip_serializing_if = "is_default")]
-    code: String,
-    /// Since when, in Unix seconds, only programs with other calls have got the job.
-    #[serde(skip_serializing_if = "is_default")]
-    mismatch: Option<u64>,
-    log: Vec<Entry>,
-    /// The steps after a join that was judged again, until a run calls them.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    kept: Vec<Entry>,
-}
-
-impl Checkpoint {
-    /// None for another format.
-    fn decode(bytes: &[u8]) -> Option<Self> {
-        match bytes {
-            [] => Some(Self { flow: FORMAT, ..Self::default() }),
-            _ => serde_json::from_slice::<Self>(bytes).ok().filter(|it| it.flow == FORMAT),
-        }
-    }
-}
-
-#[derive(Serialize, Deserialize, Clone, PartialEq, Default)]
-pub(super) struct Call {
-    #[serde(rename = "call")]
-    pub(super) kind: String,
-    pub(super) name: String,
-}
-
-impl Call {
-    fn is_wait(&self) -> bool {
-        ["wait", "sleep"].contains(&&*self.kind)
-    }
-}
-
-impl fmt::Display for Call {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &*self.name {
-            "" => f.write_str(&self.kind),
-            name => write!(f, "{} '{name:.100}'", self.kind),
-        }
-    }
-}
-
-/// docs/reference/task-convention.md explains the fields.
-#[derive(Serialize, Deserialize, Clone, Default)]
-#[serde(default)]
-pub(super) struct Entry {
-    #[serde(flatten)]
-    pub(super) call: Call,
-    #[serde(skip_serializing_if = "is_default")]
-    pub(super) value: Value,
-    #[serde(flatten)]
-    pub(super) inputs: Inputs,
-    #[serde(skip_serializing_if = "is_default")]
-    pub(super) ended: bool,
-    #[serde(skip_serializing_if = "is_default")]
-    pub(super) unlabelled: bool,
-    #[serde(skip_serializing_if = "is_default")]
-    pub(super) through: u64,
-    #[serde(skip_serializing_if = "is_default")]
-    pub(super) got: i64,
-    #[serde(skip_serializing_if = "is_default")]
-    pub(super) bad: u64,
-    #[serde(skip_serializing_if = "is_default")]
-    pub(super) skipped: Option<u64>,
-    /// How many results had no body.
-    #[serde(skip_serializing_if = "is_default")]
-    pub(super) lost: u64,
-    /// It includes all children without a result.
-    #[serde(skip_serializing_if = "is_default")]
-    pub(super) failed: Option<u64>,
-    /// How many of `failed` are no failure: skipped or plainly acked ones whose results were not needed. A stored verdict keeps its count.
-    #[serde(skip_serializing_if = "is_default")]
-    pub(super) excused: u64,
-    /// Set if a signal has ended the wait.
-    #[serde(skip_serializing_if = "is_default")]
-    pub(super) sender: Option<String>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub(super) timed_out: bool,
-    /// The end of a wait that the cluster has forgotten.
-    #[serde(skip_serializing_if = "is_default")]
-    pub(super) until: Option<SystemTime>,
-}
-
-impl Entry {
-    pub(super) fn is_waiting(&self) -> bool {
-        self.call.is_wait() && self.sender.is_none() && !self.timed_out
-    }
-}
-
-/// Why a call cannot be made.
-pub(super) enum Unfit {
-    Mistake(String),
-    /// The program of another deploy may fit.
-    Mismatch(String),
-}
-
 #[derive(Default)]
 pub(super) struct Log {
-    checkpoint: Checkpoint,
+    pub(super) store: Store,
     /// Such a checkpoint is the function's own business, as long as it makes no call.
     is_foreign: bool,
-    /// So is that of a dead letter: its handler is seldom the function that saved it.
-    is_letter: bool,
     cursor: usize,
-    names: BTreeSet<String>,
-    /// The call that has begun and not succeeded.
-    open: Option<Call>,
+    passed: HashSet<Call>,
     /// As of the latest response.
     pub(super) children: Children,
-    /// As of the latest page of results.
-    /// The labels that no join has covered.
+    /// The labels since the previous join or fold, also those of spawns that were passed over.
     pub(super) labels: Range<u64>,
-    pub(super) needs_join: bool,
     /// Those of the previous join or fold.
     pub(super) through: u64,
     pub(super) bad: u64,
     pub(super) skipped: u64,
+    pub(super) unjoined: Unjoined,
     /// Whether later runs read the results so far again.
     pub(super) keeps_results: bool,
-    /// The name of the wait whose timeout has woken the job.
-    timed_out: Option<String>,
-    /// The end of the wait that the cluster knows.
-    until: Option<SystemTime>,
     /// By number.
     pub(super) read_signals: BTreeSet<u64>,
     /// The length of the checkpoint for which the previous run found no space.
     pub(super) lacked: Option<usize>,
 }
 
+/// The spawns that this run has made since its last join.
+#[derive(Default)]
+pub(super) struct Unjoined {
+    /// Those of each spawn.
+    pub(super) labels: Vec<Range<u64>>,
+    /// Those of the join before the first one.
+    pub(super) through: u64,
+    pub(super) skipped: u64,
+    /// The failures of the joins that were passed over since.
+    pub(super) failures: u64,
+}
+
 impl Log {
-    pub(super) fn of(job: &Job) -> Self {
-        let mut checkpoint = Checkpoint::decode(job.saved().map_or(&[], |it| &it.checkpoint));
+    pub(super) fn of(job: &Job, archive: &[u8]) -> Self {
+        let store = Store::decode(job.saved().map_or(&[], |it| &it.checkpoint), archive);
+        let (is_foreign, mut store) = (store.is_none(), store.unwrap_or_default());
         // A retry waits again. With the saved timeout, the job would only die again.
-        if let Some(saved) = &mut checkpoint {
-            saved.log.pop_if(|it| has_died_of(job, it));
+        if store.entries.last().is_some_and(|it| has_died_of(job, it)) {
+            store.take_back(store.entries.len() - 1);
         }
-        let wait = job.saved().and_then(|it| it.wait_for.as_ref());
         let lacked = job.last_error.split_once(NO_SPACE).and_then(|(_, it)| it.split_once(' '));
         Self {
-            is_foreign: checkpoint.is_none(),
-            is_letter: job.source().is_some(),
-            checkpoint: checkpoint.unwrap_or_default(),
+            is_foreign,
+            store,
             children: job.children().unwrap_or_default(),
-            timed_out: wait
-                .filter(|it| it.state == WaitState::TimedOut)
-                .map(|it| it.name.clone().unwrap_or_default()),
-            until: wait.and_then(|it| it.end_time),
-            lacked: lacked.and_then(|(bytes, _)| bytes.parse().ok()).filter(|it| *it <= LONGEST),
+            lacked: lacked.and_then(|(bytes, _)| bytes.parse().ok()).map(|it| LONGEST.min(it)),
             ..Self::default()
         }
     }
 
-    /// Whether an earlier run has come further.
+    /// Whether an earlier run has come further. During a call: whether it has an entry.
     pub(super) fn replays(&self) -> bool {
-        self.cursor < self.checkpoint.log.len()
+        self.cursor < self.store.entries.len()
     }
 
     pub(super) fn has_finished_step(&self) -> bool {
-        self.checkpoint.log.iter().any(|it| it.call.kind == "step" || it.call.is_wait())
+        let is_one =
+            |it: &Entry| it.call.is_step() || it.call.is_wait() || it.call.kind == "failed";
+        self.store.entries.iter().any(is_one)
     }
 
-    /// Whether the last entry is a wait whose time is over.
-    pub(super) fn has_timed_out(&self) -> bool {
-        let last = self.checkpoint.log.last().filter(|it| it.is_waiting());
-        last.is_some_and(|it| self.timed_out.as_ref() == Some(&it.call.name))
+    /// Moves the cursor to the call's entry, and gives that. At the end of the log it gives a new one.
+    ///
+    /// # Errors
+    /// Says why the job must wait for other code.
+    pub(super) fn seek(&mut self, call: &Call) -> Result<Entry, String> {
+        if self.find(|it| call.takes(it)) {
+            self.forget_outdated_verdict();
+        } else if self.is_foreign {
+            return Err(format!(
+                "{call} finds a checkpoint of another format, or without its archive"
+            ));
+        } else if self.passed.contains(call) && !call.name.is_empty() {
+            return Err(format!(
+                "code changed: {call} comes later than in an earlier run. Restore the order, or choose it by `if job.added(\"NAME\")`"
+            ));
+        } else if let Some(Entry { call: saved, .. }) = self.store.entries.get(self.cursor) {
+            let name = if call.name.is_empty() { &call.kind } else { &call.name };
+            return Err(format!(
+                "code changed: {call} is new, but this job has already saved {saved}. Put the new call inside `if job.added(\"{name:.100}\")`, or roll back"
+            ));
+        }
+        let saved = self.store.entries.get(self.cursor).cloned();
+        Ok(saved.unwrap_or_else(|| Entry { call: call.clone(), ..Entry::default() }))
     }
 
-    /// Gives the call's entry, which is empty unless the log [replays](Self::replays).
-    pub(super) fn begin(&mut self, call: Call) -> Result<Entry, Unfit> {
-        match self.open.replace(call.clone()) {
-            Some(open) if open.kind != "step" => return Err(dropped(&open)),
-            Some(open) if open != call => {
-                return Err(Unfit::Mistake(format!(
-                    "{call} follows {open}, which failed: handle the error inside the step, so that later runs take the same path. To act on a job's death, use on_failure"
-                )));
-            }
-            None if call.kind != "join"
-                && !call.is_wait()
-                && !self.names.insert(call.name.clone()) =>
-            {
-                return Err(Unfit::Mistake(format!(
-                    "the name of {call} is used twice: in a loop, add the index to it"
-                )));
-            }
-            _ => {}
+    /// Passes over the entries before the next one of this sort, if there is one.
+    pub(super) fn find(&mut self, is_it: impl Fn(&Entry) -> bool) -> bool {
+        let ahead = self.store.entries[self.cursor..].iter().position(is_it);
+        (0..ahead.unwrap_or(0)).for_each(|_| self.pass());
+        ahead.is_some()
+    }
+
+    /// Passes over the entry at the cursor.
+    pub(super) fn pass(&mut self) {
+        let entry = self.store.entries[self.cursor].clone();
+        self.labels.end += entry.labelled();
+        if entry.call.kind == "join" {
+            self.keeps_results |= !self.labels.is_empty();
+            self.unjoined.failures += entry.failures();
         }
-        self.forget_outdated_verdict(&call);
-        let calls = || format!("calls {call}");
-        match self.checkpoint.log.get(self.cursor) {
-            // It has no place to note a mismatch.
-            None if self.is_foreign => {
-                Err(Unfit::Mistake(changed("a checkpoint of another format", &calls())))
-            }
-            None => Ok(Entry { call, ..Entry::default() }),
-            Some(entry) if entry.call == call => Ok(entry.clone()),
-            Some(entry) => Err(Unfit::Mismatch(changed(&entry.call, &calls()))),
+        if entry.failed.is_some() {
+            self.joined(&entry);
         }
+        let Call { kind, name } = &entry.call;
+        self.passed.insert(Call::new(if kind == "failed" { "step" } else { kind }, name));
+        self.cursor += 1;
+    }
+
+    /// The open call has taken the entry at the cursor, if there is one.
+    pub(super) fn advance(&mut self) {
+        self.cursor += usize::from(self.replays());
+    }
+
+    /// Whether this run is in the branch that the `count`th `added` of this name guards.
+    pub(super) fn added(&mut self, name: &str, count: u64) -> bool {
+        let entry = Entry::new("added", name, count);
+        if !self.find(|it| it.call == entry.call && it.value == entry.value) {
+            if self.replays() {
+                return false;
+            }
+            self.store.push(entry);
+        }
+        self.advance();
+        true
     }
 
     /// A join or fold judges again if its failed children were retried, and only steps have relied on it.
-    fn forget_outdated_verdict(&mut self, call: &Call) {
-        let Checkpoint { log, kept, .. } = &mut self.checkpoint;
-        if let Some([entry, later @ ..]) = log.get_mut(self.cursor..)
-            && entry.call == *call
-            && entry.failed > Some(entry.excused)
+    fn forget_outdated_verdict(&mut self) {
+        if let [entry, later @ ..] = &self.store.entries[self.cursor..]
+            && entry.failures() > 0
             && (self.children.live > 0 || self.children.failed() < entry.bad)
-            && later.iter().all(|it| it.call.kind == "step")
+            && later.iter().all(|it| it.call.is_step() || it.call.kind == "added")
         {
-            (entry.failed, entry.excused) = (None, 0);
-            kept.extend(log.drain(self.cursor + 1..));
-            log.pop_if(|it| it.call.kind == "join");
-        }
-    }
-
-    /// The value of a step that ran before a join was judged again.
-    pub(super) fn kept(&self, call: &Call) -> Option<Value> {
-        self.checkpoint.kept.iter().find(|it| it.call == *call).map(|it| it.value.clone())
-    }
-
-    /// Sets the entry of the open call, and gives the checkpoint.
-    pub(super) fn put(&mut self, entry: &Entry) -> Result<Vec<u8>, String> {
-        let Checkpoint { log, kept, .. } = &mut self.checkpoint;
-        kept.retain(|it| it.call != entry.call);
-        log.truncate(self.cursor);
-        log.push(entry.clone());
-        let bytes = self.encode();
-        // The parser refuses deep nesting, which the writer allows.
-        match serde_json::from_slice::<Value>(&bytes) {
-            Ok(_) if bytes.len() <= LONGEST => Ok(bytes),
-            Ok(_) => Err(format!(
-                "with {}, the checkpoint has over 64 KiB: store large values elsewhere, and save their names",
-                entry.call
-            )),
-            Err(error) => Err(format!("the value of {} cannot be saved: {error}", entry.call)),
-        }
-    }
-
-    /// The checks of spawns give way to the job's own values.
-    pub(super) fn encode(&mut self) -> Vec<u8> {
-        let encode = |it: &Checkpoint| serde_json::to_vec(it).unwrap_or_default();
-        let bytes = encode(&self.checkpoint);
-        if bytes.len() <= LONGEST {
-            return bytes;
-        }
-        self.checkpoint.log.iter_mut().for_each(|it| it.inputs.forget_fields());
-        encode(&self.checkpoint)
-    }
-
-    pub(super) fn is_of(&self, code: &str) -> bool {
-        !code.is_empty() && self.checkpoint.code == code
-    }
-
-    pub(super) fn mismatch(&self) -> Option<u64> {
-        self.checkpoint.mismatch
-    }
-
-    /// This program has made all calls of the log.
-    pub(super) fn adopt(&mut self, code: &str) {
-        (self.checkpoint.code, self.checkpoint.mismatch) = (code.to_owned(), None);
-    }
-
-    /// Gives the checkpoint. Saving it makes the cluster forget a wait, so the entry takes over its timeout.
-    pub(super) fn note_mismatch(&mut self, now: u64) -> Vec<u8> {
-        let has_timed_out = self.has_timed_out();
-        if let Some(last) = self.checkpoint.log.last_mut().filter(|it| it.is_waiting()) {
-            last.timed_out = has_timed_out;
-            last.until = self.until.or(last.until);
-        }
-        self.checkpoint.mismatch = Some(now);
-        self.encode()
-    }
-
-    /// The open call has succeeded.
-    pub(super) fn advance(&mut self) {
-        (self.cursor, self.open) = (self.cursor + 1, None);
-    }
-
-    /// How many children were skipped up to this join or fold. A stored entry can lack that count.
-    pub(super) fn skipped_by(&self, entry: &Entry) -> u64 {
-        entry.skipped.unwrap_or_else(|| self.children.skipped.min(entry.bad))
-    }
-
-    /// This join or fold covers all children so far.
-    pub(super) fn joined(&mut self, entry: &Entry) {
-        (self.through, self.bad, self.skipped) = (entry.through, entry.bad, self.skipped_by(entry));
-        (self.labels.start, self.needs_join) = (self.labels.end, false);
-    }
-
-    /// The function has returned.
-    pub(super) fn end(&self) -> Result<(), Unfit> {
-        match (&self.open, self.checkpoint.log.get(self.cursor)) {
-            (Some(open), _) if open.kind != "step" => Err(dropped(open)),
-            (_, Some(entry)) if !self.is_letter || self.cursor > 0 => {
-                Err(Unfit::Mismatch(changed(&entry.call, "returns")))
+            let unjudged = Entry { failed: None, excused: 0, ..entry.clone() };
+            self.store.take_back(self.cursor);
+            if unjudged.call.kind == "fold" {
+                self.store.push(unjudged);
             }
-            _ => Ok(()),
         }
     }
-}
 
-impl Job {
-    /// For a failure handler: what the dead job's [step](crate::Flow::step) of this name has returned. None if it has not saved
-    /// that step, though the step may have begun.
-    ///
-    /// ```
-    /// # async fn refund(charge: &str) {}
-    /// # async fn handle(job: ftqueue::Job) -> Result<(), ftqueue::Release> {
-    /// if let Some(charge) = job.failure_step::<String>("charge")? {
-    ///     refund(&charge).await;
-    /// }
-    /// # Ok(())
-    /// # }
-    /// ```
-    ///
-    /// # Errors
-    /// The attempt has failed if the value is no `T`, or the checkpoint is not that of a flow.
-    pub fn failure_step<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>, Release> {
-        let unfit = |why: &dyn fmt::Display| {
-            Release::failed(format!("cannot read step '{name:.100}' of the dead job: {why}"))
-        };
-        let Checkpoint { log, kept, .. } = Checkpoint::decode(self.failure_checkpoint())
-            .ok_or_else(|| unfit(&"its checkpoint has another format"))?;
-        let mut entries = log.iter().chain(&kept);
-        let step = entries.find(|it| it.call.kind == "step" && it.call.name == name);
-        step.map(|it| T::deserialize(&it.value).map_err(|error| unfit(&error))).transpose()
+    /// This run has made this spawn or fold.
+    pub(super) fn spawned(&mut self, entry: &Entry) {
+        if self.unjoined.labels.is_empty() {
+            self.begin_unjoined();
+        }
+        let start = self.labels.end;
+        self.labels.end += entry.labelled();
+        self.unjoined.labels.push(start..self.labels.end);
     }
-}
 
-pub(super) fn changed(earlier: impl fmt::Display, now: &str) -> String {
-    format!(
-        "code changed: an earlier run saved {earlier}, but this one {now}. Roll back and retry the job, or send it again"
-    )
-}
+    /// The joins so far no longer matter to the next one.
+    pub(super) fn begin_unjoined(&mut self) {
+        self.unjoined =
+            Unjoined { through: self.through, skipped: self.skipped, ..Unjoined::default() };
+    }
 
-fn dropped(call: &Call) -> Unfit {
-    Unfit::Mistake(format!(
-        "{call} was dropped before its end: await each call of a flow, one at a time"
-    ))
+    /// This join or fold covers all children so far. A stored entry can lack the count of skipped ones.
+    pub(super) fn joined(&mut self, entry: &Entry) {
+        self.skipped = entry.skipped.unwrap_or_else(|| self.children.skipped.min(entry.bad));
+        (self.through, self.bad, self.labels.start) = (entry.through, entry.bad, self.labels.end);
+    }
 }

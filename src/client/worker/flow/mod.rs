@@ -1,24 +1,29 @@
 //! Steps, progress, children and joins, by docs/reference/task-convention.md.
 //!
-//! A [`Flow`] is the function's handle on its [`run`], which replays the [`log`]. [`spawn`] and [`join`] have the calls about children,
-//! and [`signal`] has the other waits.
+//! A [`Flow`] is the function's handle on its [`run`]. Each call is a [`turn`], which takes an [`entry`] of the [`log`] or adds one to
+//! the [`store`]. [`step`] has the calls with effects, [`spawn`] and [`join`] those about children, and [`signal`] the other waits.
 
 mod batch;
-mod code;
+mod entry;
 mod inputs;
 mod join;
 mod log;
 mod run;
 mod signal;
 mod spawn;
+mod step;
+mod store;
 mod task;
+mod turn;
 
 use std::fmt;
 use std::ops::Deref;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::{Context, Wake, Waker};
 
 use serde::Serialize;
-use serde::de::DeserializeOwned;
 
 pub(crate) use self::batch::BATCH;
 pub(super) use self::batch::is_batch;
@@ -35,14 +40,14 @@ use crate::client::{Job, NewJob, Release, Worker};
 
 /// A running job of [`Worker::run_flows`]. It can save its place, start children, and wait for them or for a signal. It derefs to its [`Job`].
 ///
-/// A job that waits frees its worker: the call returns an error, and **the function runs again from the top** afterwards. Calls
-/// that have succeeded before then return what they saved. So pass their errors on with `?`, and make the same calls in each run.
+/// A job that waits frees its worker: the call never returns, the function's future is dropped, and **the function runs again from
+/// the top** afterwards. Calls that have succeeded before then return what they saved. The same happens at a shutdown, after a
+/// failed save, and while the cluster has no room. So the error of a call is that of a [step](Self::step), or means that the job is dead.
 ///
-/// These mistakes make the job dead at once, with its checkpoint: a name that is used twice, calls or inputs that differ between
-/// runs, a wait whose error is not passed on, two calls at a time, and saved values of over 64 KiB in all.
+/// A deploy can remove calls. It must guard new ones with [`Self::added`], or the jobs that are past them wait for other code.
 ///
-/// If the calls or inputs differ because another executable saved them, the job waits a day for a worker that fits. The variable
-/// `FTQUEUE_CODE_VERSION` replaces the executable's fingerprint. If the cluster has no space for a save, the job snoozes.
+/// These mistakes make the job dead at once, with its checkpoint: a name that is used twice, two calls at a time, and a saved value
+/// of over 1 MiB. So does a wait, sleep, join or fold inside `tokio::time::timeout` or `select!`, which could never end it.
 #[derive(Clone)]
 pub struct Flow {
     job: Arc<Job>,
@@ -50,37 +55,12 @@ pub struct Flow {
 }
 
 impl Flow {
-    /// Awaits `work` and saves its value as JSON. Later runs return that value, and drop `work` without polling it.
-    /// It can still run twice, if the worker dies before the save.
-    ///
-    /// A finished step makes this attempt the first. If the worker is stopping, a job that has finished one begins no further
-    /// step: its function is dropped there, and it goes to another worker at no cost. Neither holds in a queue with a single attempt.
-    ///
-    /// # Errors
-    /// That of `work`, or one that ends the run. After an error of `work`, the only call allowed is this step again.
-    pub async fn step<T: Serialize + DeserializeOwned>(
-        &self,
-        name: &str,
-        work: impl Future<Output = Result<T, Release>>,
-    ) -> Result<T, Release> {
-        let mut turn = self.run.begin("step", name)?;
-        if !turn.log.replays() {
-            if let Some(value) = turn.log.kept(&turn.entry.call) {
-                turn.entry.value = value;
-                turn.value::<T>()?;
-            } else {
-                turn.prepare_step().await?;
-                turn.set_value(work.await?)?;
-            }
-            turn.finish_step(0).await?;
-        }
-        turn.value().inspect(|_| turn.end())
-    }
-
     /// Reports how far the job is; `total` is 0 if unknown. It never blocks: the latest numbers are saved about once a second.
     /// It does nothing until this run has passed the calls of earlier runs.
     pub fn set_progress(&self, done: u64, total: u64) {
-        self.run.progress(done, total);
+        if !self.run.replays.load(Ordering::Relaxed) {
+            self.run.saver.note_progress(done, total);
+        }
     }
 
     /// Sends jobs together with this job's ack, so exactly once. The limits are those of [`Commit::send`](crate::Commit::send).
@@ -118,36 +98,60 @@ impl Flow {
         F: Future<Output = Result<T, Release>>,
     {
         let (run, child) = (self.run.clone(), Child::of(&self.job));
+        run.load(&self.job).await?;
         let running = async {
             run.saver.worker.refuse_forged(&self)?;
             if is_batch(&self, &run.saver.worker) {
-                let body = Box::pin(batch::run(&run, &self.job)).await?;
+                let body = run.call(Box::pin(batch::run(&run, &self.job))).await?;
                 let item = Arc::make_mut(&mut self.job);
                 item.headers.remove(BATCH);
                 item.body = body;
             }
             let value = function(self).await?;
-            if run.log("the return")?.needs_join {
-                Box::pin(run.join_at_end()).await?;
+            if !run.log("the return")?.unjoined.labels.is_empty() {
+                run.call(Box::pin(run.join_at_end())).await?;
             }
-            let (log, mut commit) = (run.log("the return")?, run.take_follow_ups());
-            log.end().map_err(|why| run.refuse(why))?;
+            run.follow(false)?;
+            let is_parent = run.log("the return")?.children.total() > 0;
+            let mut commit = std::mem::take(&mut run.notes().follow_ups);
             if let Some(child) = child {
                 commit = child.returns(&value, commit)?;
             }
-            Ok(Ending::Done(commit, (log.children.total() > 0).then(|| run.saver.clone())))
+            Ok(Ending::Done(commit, is_parent.then(|| run.saver.clone())))
         };
-        let error = tokio::select! {
-            biased;
-            ended = running => match ended {
-                Ok(ending) => return Ok(ending),
-                Err(error) => error,
-            },
-            () = run.leaves.notified() => Release::not_begun(),
-            never = async { Box::pin(run.saver.report_progress()).await } => never,
+        // The function is dropped at the end of this block.
+        let error = {
+            let mut running = pin!(running);
+            let error = tokio::select! {
+                biased;
+                ended = &mut running => match ended {
+                    Ok(ending) => return Ok(ending),
+                    Err(error) => Some(error),
+                },
+                () = run.leaves.notified() => None,
+                never = async { Box::pin(run.saver.report_progress()).await } => never,
+            };
+            run.refuse_race(|| error.is_some() || can_wake(running));
+            error.unwrap_or_default()
         };
         Box::pin(run.judge(error)).await
     }
+}
+
+/// Whether anything could make this future go on. A call that waits never does: it neither keeps its waker nor uses it.
+fn can_wake(future: Pin<&mut impl Future>) -> bool {
+    #[derive(Default)]
+    struct Probe(AtomicBool);
+
+    impl Wake for Probe {
+        fn wake(self: Arc<Self>) {
+            self.0.store(true, Ordering::Relaxed);
+        }
+    }
+
+    let probe = Arc::new(Probe::default());
+    let is_ready = future.poll(&mut Context::from_waker(&Waker::from(probe.clone()))).is_ready();
+    is_ready || Arc::into_inner(probe).is_none_or(|it| it.0.into_inner())
 }
 
 impl Deref for Flow {

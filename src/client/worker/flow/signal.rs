@@ -1,26 +1,31 @@
 //! Waits for a signal or for a time, without a worker.
 
 use std::fmt;
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use serde::de::DeserializeOwned;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::Flow;
+use super::entry::is_shallow;
 use super::log::timeout_of;
-use super::run::Turn;
-use crate::client::worker::patience::{OTHER_CODE, next_offer_of_signal};
+use super::run::End;
+use super::turn::Turn;
 use crate::client::worker::saver::Wait;
-use crate::client::{Release, Signal, Trouble};
-use crate::net::proto::SaveRequest;
+use crate::client::{Release, Signal, Trouble, WaitState};
+use crate::net::proto::{SaveRequest, SignalWait};
 
 const LONGEST_WAIT: Duration = Duration::from_secs(366 * 86_400);
+/// How long a signal waits for a worker that can read it.
+const PATIENCE: Duration = Duration::from_secs(3_600);
 
 /// What has ended a [wait](Flow::wait_for).
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct SignalValue<T> {
-    /// The signal's value.
+    /// The signal's name.
+    pub name: String,
+    /// Its value.
     pub value: T,
     /// The name of the caller that sent it; none without a callers file.
     pub sender: Option<String>,
@@ -39,84 +44,128 @@ impl Flow {
     /// with further calls.
     ///
     /// # Errors
-    /// The outer one ends the run, also in order to wait. Pass it on.
+    /// The outer one means that the job is dead, as after an invalid name or timeout.
     pub async fn wait_for<T: DeserializeOwned>(
         &self,
         name: &str,
         timeout: impl Into<Option<Duration>>,
     ) -> Result<Result<SignalValue<T>, TimedOut>, Release> {
-        if name.is_empty() {
-            return Err(self.run.die("a signal needs a name"));
-        }
-        let mut turn = self.run.begin("wait", name)?;
-        self.end_wait(&mut turn, timeout.into(), |value| T::deserialize(value).map(drop)).await?;
-        let outcome = match turn.entry.sender.clone() {
-            Some(sender) => Ok(SignalValue {
-                value: turn.value()?,
-                sender: Some(sender).filter(|it| !it.is_empty()),
-            }),
-            None => Err(TimedOut(name.to_owned())),
-        };
-        turn.end();
-        Ok(outcome)
+        self.run.call(self.signal("wait", &[name], timeout.into())).await
+    }
+
+    /// As [`Self::wait_for`], for the first signal with one of 1 to 8 names. The first name identifies the wait, so a deploy can add others.
+    ///
+    /// # Errors
+    /// As [`Self::wait_for`].
+    pub async fn wait_for_any<T: DeserializeOwned>(
+        &self,
+        names: &[&str],
+        timeout: impl Into<Option<Duration>>,
+    ) -> Result<Result<SignalValue<T>, TimedOut>, Release> {
+        self.run.call(self.signal("any", names, timeout.into())).await
     }
 
     /// Goes on after this time, of up to 366 days. Until then the job holds no worker.
     ///
     /// # Errors
-    /// One that ends the run, also in order to wait. Pass it on.
+    /// The job is dead if the time is longer.
     pub async fn sleep(&self, time: Duration) -> Result<(), Release> {
+        self.run.call(self.pause(Some(time), None)).await
+    }
+
+    /// As [`Self::sleep`], until this time by the replicas' clocks. A past time means now. A sleep that has begun keeps its end.
+    ///
+    /// # Errors
+    /// The job is dead if the time is over 366 days ahead.
+    pub async fn sleep_until(&self, time: SystemTime) -> Result<(), Release> {
+        self.run.call(self.pause(None, Some(time.max(UNIX_EPOCH)))).await
+    }
+
+    async fn pause(&self, time: Option<Duration>, end: Option<SystemTime>) -> Result<(), Release> {
         let mut turn = self.run.begin("sleep", "")?;
-        self.end_wait(&mut turn, Some(time), |_| Ok(())).await.map(|()| turn.end())
+        self.end_wait(&mut turn, &[], (time, end), |_| Ok(())).await.map(|()| turn.end())
+    }
+
+    async fn signal<T: DeserializeOwned>(
+        &self,
+        kind: &str,
+        names: &[&str],
+        timeout: Option<Duration>,
+    ) -> Result<Result<SignalValue<T>, TimedOut>, Release> {
+        if !(1..=8).contains(&names.len()) || names.contains(&"") {
+            return Err(self.run.die("a wait needs 1 to 8 signals, each with a name"));
+        }
+        let (mut turn, mut name) = (self.run.begin(kind, names[0])?, names[0].to_owned());
+        self.end_wait(&mut turn, names, (timeout, None), |it| T::deserialize(it).map(drop)).await?;
+        let Some(sender) = turn.entry.sender.take() else {
+            turn.end();
+            return Ok(Err(TimedOut(name)));
+        };
+        if kind == "any" {
+            (name, turn.entry.value) = turn.value().map(|Any { signal, value }| (signal, value))?;
+        }
+        let (value, sender) = (turn.value()?, Some(sender).filter(|it| !it.is_empty()));
+        turn.end();
+        Ok(Ok(SignalValue { name, value, sender }))
     }
 
     /// Succeeds once the entry has an outcome.
     async fn end_wait(
         &self,
         turn: &mut Turn<'_>,
-        timeout: Option<Duration>,
+        names: &[&str],
+        (timeout, end): (Option<Duration>, Option<SystemTime>),
         check: fn(&Value) -> serde_json::Result<()>,
     ) -> Result<(), Release> {
-        if !turn.entry.is_waiting() {
+        if turn.entry.is_finished() {
             return Ok(());
         }
-        if turn.log.replays() && turn.log.has_timed_out() {
+        let (is_any, end) = (turn.entry.call.kind == "any", turn.entry.until.or(end));
+        let begun = self.saved().and_then(|it| it.wait_for.as_ref()).filter(|_| turn.log.replays());
+        if begun.is_some_and(|it| it.state == WaitState::TimedOut) {
             turn.entry.timed_out = true;
-            return turn.finish_step(0).await;
+            return turn.finish_step(SaveRequest::default()).await;
         }
-        let name = turn.entry.call.name.clone();
         let mut misfits = Vec::new();
-        for signal in self.signals() {
-            if signal.name != name || turn.log.read_signals.contains(&signal.number) {
+        for signal @ Signal { name, number, .. } in self.signals() {
+            if !names.contains(&&**name) || turn.log.read_signals.contains(number) {
                 continue;
             }
             let (value, sender) =
                 (value_of(&signal.body), signal.sender.clone().unwrap_or_default());
             let Err(error) = check(&value) else {
-                turn.log.read_signals.insert(signal.number);
+                turn.log.read_signals.insert(*number);
+                let value = if is_any { json!({ "signal": name, "value": value }) } else { value };
                 (turn.entry.value, turn.entry.sender) = (value, Some(sender));
-                return turn.finish_step(signal.number).await;
+                let request = SaveRequest { read_signal: *number, ..SaveRequest::default() };
+                return turn.finish_step(request).await;
             };
             let from = if sender.is_empty() { sender } else { format!(" from {sender}") };
             misfits.push((signal, format!("'{name}'{from} does not fit: {error}")));
         }
         // The wait must begin first, so that it has a deadline. A misfit then wakes the job at once.
-        let begun = self.saved().and_then(|it| it.wait_for.as_ref());
-        if let Some(wait) = begun.filter(|_| turn.log.replays()) {
+        if let Some(wait) = begun {
             self.hold_or_drop(misfits, wait.end_time).await?;
-        }
-        if !turn.log.replays() {
+        } else if !turn.log.replays() {
+            // A worker of 0.6.0 notes this by itself, but only for the waits that it knows.
+            turn.entry.until =
+                timeout.filter(|it| is_any && *it <= LONGEST_WAIT).map(|it| SystemTime::now() + it);
             turn.save(SaveRequest::default()).await?;
         }
         // Such a follow-up can be the very request for the signal.
-        if !name.is_empty() && self.run.has_follow_ups() {
+        if !names.is_empty() && !self.run.notes().follow_ups.is_empty() {
             self.run.saver.worker.tell(Trouble::FollowUpsHeld(self));
         }
-        let left = turn
-            .entry
-            .until
-            .map(|end| end.duration_since(SystemTime::now()).unwrap_or_default().min(LONGEST_WAIT));
-        Err(self.run.wait_for(Wait::Signal(name, left.or(timeout))))
+        // The cluster refuses the longest one, and names the field.
+        let longest = prost_types::Duration { seconds: i64::MAX, nanos: 0 };
+        let wait = SignalWait {
+            name: turn.entry.call.name.clone(),
+            other_names: names.iter().skip(1).map(|&it| it.to_owned()).collect(),
+            timeout: timeout.filter(|_| end.is_none()).map(|it| it.try_into().unwrap_or(longest)),
+            end_time: end.map(Into::into),
+            ..SignalWait::default()
+        };
+        Err(self.run.end(End::Wait(Wait::Signal(wait))))
     }
 
     /// Ends the run if a worker of another deploy can still come for one of these signals.
@@ -125,11 +174,12 @@ impl Flow {
         misfits: Vec<(&Signal, String)>,
         deadline: Option<SystemTime>,
     ) -> Result<(), Release> {
-        let mut held = None;
+        let (mut held, now) = (None, SystemTime::now());
         for (signal, why) in misfits {
-            if let Some(delay) = next_offer_of_signal(signal.send_time, deadline) {
-                let error = format!("{OTHER_CODE}: the signal {why}");
-                held = Some(Release::untried().delay(delay).because(error));
+            if signal.send_time.is_some_and(|it| now < it + PATIENCE)
+                && deadline.is_none_or(|it| now < it)
+            {
+                held = Some(format!("the signal {why}"));
                 continue;
             }
             self.run.saver.worker.tell(Trouble::SignalDropped { item: self, why: &why });
@@ -138,16 +188,21 @@ impl Flow {
                 .save(SaveRequest { read_signal: signal.number, ..SaveRequest::default() })
                 .await?;
         }
-        held.map_or(Ok(()), |release| Err(self.run.stop(release.into())))
+        held.map_or(Ok(()), |why| Err(self.run.differ(why)))
     }
+}
+
+/// The saved value of a wait for several signals.
+#[derive(serde::Deserialize)]
+struct Any {
+    signal: String,
+    value: Value,
 }
 
 /// A sender in a shell can leave out the value, or its quotes.
 fn value_of(body: &[u8]) -> Value {
-    // The parser must also accept it three levels down, in the checkpoint.
-    let is_shallow = |it: &Value| serde_json::from_str::<Value>(&format!("[[[{it}]]]")).is_ok();
-    match serde_json::from_slice(body) {
-        Ok(value) if is_shallow(&value) => value,
+    match serde_json::from_slice::<Value>(body) {
+        Ok(value) if is_shallow(&value.to_string()) => value,
         _ if body.is_empty() => Value::Null,
         _ => String::from_utf8_lossy(body).into(),
     }

@@ -1,9 +1,10 @@
 //! Starts children, each once, and never more at a time than a window.
 
 use super::Flow;
+use super::entry::Entry;
 use super::inputs::Inputs;
-use super::log::{Entry, Log, changed};
-use super::run::{Run, Turn};
+use super::run::Run;
+use super::turn::Turn;
 use crate::client::worker::results::{LABEL, LONGEST};
 use crate::client::{NewJob, Release};
 use crate::model::operation::work::limits::{MAX_BODY, MAX_ITEMS, MAX_NAMES};
@@ -59,18 +60,20 @@ impl Flow {
     ///
     /// The inputs must be the same in each run, in the same order. The first window of them and the last one sent are checked.
     /// Those between are skipped by [`Iterator::nth`]. The check ignores new and removed fields, and any order inside one child.
+    /// Once all are sent, only inputs that know their exact length are checked. Others are not read again.
+    ///
+    /// While the window, the children's queue or the cluster is full, the job waits without a worker.
     ///
     /// # Errors
-    /// One that ends the run, also in order to wait while the window, the children's queue or the cluster is full. Pass it on.
+    /// The job is dead if a child is invalid, or the worker lacks the permission to push it.
     pub async fn spawn<I: IntoIterator>(
         &self,
         options: Spawn,
         inputs: I,
         mut job: impl FnMut(I::Item) -> NewJob,
     ) -> Result<(), Release> {
-        self.run
-            .spawn(&options, inputs.into_iter(), |input| (options.queue.clone(), job(input)))
-            .await
+        let child = |input| (options.queue.clone(), job(input));
+        self.run.call(self.run.spawn(&options, inputs.into_iter(), child)).await
     }
 }
 
@@ -98,14 +101,17 @@ impl Turn<'_> {
         inputs: &mut I,
         job: impl FnMut(I::Item) -> NewJob,
     ) -> Result<(), Release> {
-        let entry = &mut self.entry;
+        let (entry, (least, most)) = (&mut self.entry, inputs.size_hint());
         if entry.inputs.sent == 0 {
             (entry.inputs, entry.unlabelled) =
                 (Inputs::checking(options.window.max(CHECKED)), options.unlabelled);
         } else if entry.unlabelled != options.unlabelled {
-            return Err(self
-                .run
-                .differ(changed(&entry.call, "differs in whether it expects results")));
+            let why = format!("code changed: {} differs in whether it expects results", entry.call);
+            return Err(self.run.differ(why));
+        }
+        // Such an iterator can be a query, whose rows have changed since.
+        if entry.ended && most != Some(least) {
+            return Ok(());
         }
         let difference = match entry.inputs.replay(inputs, job) {
             Ok(_) if entry.ended && inputs.next().is_some() => "it is longer".to_owned(),
@@ -135,7 +141,7 @@ impl Turn<'_> {
             let mut load = Load::default();
             while let Some((queue, job)) = next.take_if(|(_, job)| room > 0 && load.fits(job)) {
                 let job = self.count(job);
-                load.add(queue, job, &self.entry);
+                load.add(queue, job, &self.entry.inputs);
                 (room, next) = (room - 1, inputs.next().map(&mut child));
             }
             self.entry.ended = next.is_none();
@@ -144,19 +150,14 @@ impl Turn<'_> {
                 allow_siblings: options.siblings,
                 ..SaveRequest::default()
             };
-            self.save_part(request, |request, entry, log| {
-                halve(&mut load.marks, request, entry, log)
-            })
-            .await?;
+            let unended = Entry { ended: false, ..self.entry.clone() };
+            let trim = |request: &mut _, fits| {
+                Some(Entry { inputs: trim(&load.marks, request, fits)?, ..unended.clone() })
+            };
+            self.save_part(request, trim).await?;
         }
-        self.log.labels.end += self.labelled();
-        self.log.needs_join = true;
+        self.log.spawned(&self.entry);
         Ok(())
-    }
-
-    /// How many labels this call has given.
-    pub(super) fn labelled(&self) -> u64 {
-        if self.entry.unlabelled { 0 } else { self.entry.inputs.sent }
     }
 
     /// Adds a child to the entry, and labels it.
@@ -189,32 +190,35 @@ impl Load {
             || self.marks.len() < MAX_ITEMS && self.batches.len() < MAX_NAMES && has_space
     }
 
-    fn add(&mut self, queue: String, job: NewJob, entry: &Entry) {
+    fn add(&mut self, queue: String, job: NewJob, inputs: &Inputs) {
         self.bytes += job.encoded_len();
         let batch = self.batches.iter().position(|it| it.queue == queue).unwrap_or_else(|| {
             self.batches.push(Batch { queue, ..Batch::default() });
             self.batches.len() - 1
         });
+        self.marks.push(Mark {
+            batch,
+            index: self.batches[batch].items.len(),
+            inputs: inputs.clone(),
+        });
         self.batches[batch].items.push(job.0);
-        self.marks.push(Mark { batch, inputs: entry.inputs.clone() });
     }
 }
 
-/// The index of a child's batch, and the entry's fields once that child is sent.
+/// A child's place in the batches, and the entry's fields once that child is sent.
 struct Mark {
     batch: usize,
+    index: usize,
     inputs: Inputs,
 }
 
-/// Leaves the first half of the children in a request, with their checkpoint.
-fn halve(marks: &mut Vec<Mark>, request: &mut SaveRequest, entry: &mut Entry, log: &mut Log) {
-    for mark in marks.drain(marks.len() / 2..) {
-        request.children[mark.batch].items.pop();
+/// Leaves only children that fit in a request, and gives their fields. The cluster counts batch by batch, but the entry input by input.
+fn trim(marks: &[Mark], request: &mut SaveRequest, fits: usize) -> Option<Inputs> {
+    let before = |batch| request.children[..batch].iter().map(|it| it.items.len()).sum::<usize>();
+    let kept = marks.iter().take_while(|it| before(it.batch) + it.index < fits).count();
+    for mark in &marks[kept..] {
+        request.children[mark.batch].items.truncate(mark.index);
     }
-    request.checkpoint = marks.last().and_then(|mark| {
-        (entry.inputs, entry.ended) = (mark.inputs.clone(), false);
-        log.put(entry).ok()
-    });
-    // Batches are in the order of their first children, so those that stay keep their indexes.
-    request.children.retain(|batch| !batch.items.is_empty() && request.checkpoint.is_some());
+    request.children.retain(|batch| !batch.items.is_empty());
+    Some(marks[..kept].last()?.inputs.clone()).filter(|_| kept < marks.len())
 }
