@@ -26,13 +26,12 @@ fn checkpoint(job: &Job) -> Value {
 }
 
 #[tokio::test]
-async fn other_code_makes_a_job_wait_for_a_day_and_keeps_its_timeout() {
+async fn other_code_makes_a_job_wait_and_leaves_its_checkpoint_and_its_timeout() {
     let (_cluster, client) = start().await;
     let log = json!([{ "call": "step", "name": "old" }, { "call": "sleep", "name": "" }]);
-    let sleeper = inherit(&client, "a", json!({ "flow": 1, "code": "v1", "log": log })).await;
-    let late = inherit(&client, "a", json!({ "flow": 1, "mismatch": 1, "log": log })).await;
+    let stored = json!({ "flow": 1, "code": "v1", "mismatch": 1, "log": log });
+    let sleeper = inherit(&client, "a", stored.clone()).await;
     client.save(Save::new(sleeper, 2).sleep(Duration::ZERO)).await.unwrap();
-    client.release(&[late], Release::untried()).await.unwrap();
     let is_rolled_back = Arc::new(AtomicU64::new(0));
     let same = is_rolled_back.clone();
     work(&client, &["top"], move |job| {
@@ -44,12 +43,10 @@ async fn other_code_makes_a_job_wait_for_a_day_and_keeps_its_timeout() {
         }
     });
     let job = with_error(&client, 1, "waits for a worker with other code: code changed").await;
-    assert_eq!((&checkpoint(&job)["code"], job.attempts <= 1), (&json!("v1"), true));
-    assert!(checkpoint(&job)["mismatch"].is_u64());
-    has(&death(&client, "top", 2).await, "for a day: code changed");
+    has(&job.last_error, r#"if job.added("new")"#);
+    assert_eq!((checkpoint(&job), job.attempts <= 1), (stored, true));
     is_rolled_back.store(1, Relaxed);
-    let job = with_error(&client, 1, "it has slept").await;
-    assert_eq!(checkpoint(&job)["mismatch"], Value::Null);
+    with_error(&client, 1, "it has slept").await;
 }
 
 #[tokio::test]
@@ -208,29 +205,23 @@ async fn in_a_full_cluster_jobs_free_their_slot_and_repeat_no_step() {
         let steps = steps.clone();
         async move {
             if job.task() == Some("spawn") {
-                // As if it took so long to build the children.
-                tokio::time::sleep(Duration::from_secs(1)).await;
                 job.spawn(Spawn::new("parts", "top"), 0..10, part).await?;
                 job.then("joined", [job.join::<()>().await?.len().to_string()]);
             }
             if job.task() != Some("step") {
                 return Ok(Value::Null);
             }
-            let work = async { Ok((steps.fetch_add(1, Relaxed), "x".repeat(60_000))) };
+            let work = async { Ok((steps.fetch_add(1, Relaxed), "x".repeat(15_000))) };
             job.then("out", [job.step("large", work).await?.0.to_string()]);
             Ok(Value::Null)
         }
     });
-    let snoozes = async || match lines.borrow().matches("no space for a checkpoint of 60").count() {
+    let snoozes = async || match lines.borrow().matches("no space for a checkpoint of 15").count() {
         few @ ..2 => Err(few),
         _ => Ok(()),
     };
     until("the step has snoozed twice", snoozes).await;
     assert_eq!(with_error(&client, 2, "no child fits into").await.saved(), None);
-    let log = lines.borrow().clone();
-    let refused = log.lines().find(|it| it.contains("no child fits into")).unwrap();
-    let (delay, _) = refused.split_once("again in ").unwrap().1.split_once('s').unwrap();
-    assert!(delay.parse::<f64>().unwrap() >= 5.0, "it takes over a fifth of the worker: {refused}");
     for queue in 0..100 {
         client.delete_queue(&format!("fill{queue}")).await.unwrap();
     }

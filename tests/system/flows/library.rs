@@ -125,18 +125,10 @@ async fn mistake(job: Flow) -> Result<Value, Release> {
             let sends = async { fine.await.map(|()| job.then("out", ["lost"])) };
             job.step("a", sends).await?;
         }
-        "skipped" => {
-            drop(job.step::<()>("a", async { Err(Release::failed("no")) }).await);
-            job.step("b", fine).await?;
-        }
-        "large" => drop(job.step("a", async { Ok("x".repeat(70_000)) }).await),
+        "large" => drop(job.step("a", async { Ok("x".repeat(1 << 20)) }).await),
         "nan" => drop(job.step("a", async { Ok(f64::NAN) }).await),
         "shorter" => job.spawn(parts, 0..1 + u64::from(is_first), part).await?,
         "longer" => job.spawn(parts, 0..2 - u64::from(is_first), part).await?,
-        "removed" if is_first => job.spawn(parts, [1], part).await?,
-        "replaced" => {
-            job.spawn(parts.window(1), 0..2, part).await.map_err(|_| Release::failed("mine"))?
-        }
         "type" => drop(job.fold(parts, [1], part, String::new(), |_, text| text).await?),
         _ => {}
     }
@@ -144,25 +136,24 @@ async fn mistake(job: Flow) -> Result<Value, Release> {
 }
 
 #[tokio::test]
-async fn mistakes_make_the_job_dead_and_say_why() {
+async fn mistakes_make_the_job_dead_and_other_inputs_or_types_make_it_wait() {
     let (_cluster, client) = start().await;
     work(&client, &["top"], mistake);
     let cases = [
         ("nested", "one at a time"),
         ("follow-up", "a follow-up comes inside"),
-        ("skipped", "inside the step"),
-        ("large", "with step 'a', the checkpoint has over 64 KiB"),
+        ("large", "the value of step 'a' has over 1 MiB"),
         ("nan", "step 'a' does not survive as JSON"),
         ("shorter", "input differs from that of an earlier run of spawn 'parts': it is shorter"),
         ("longer", "input differs"),
-        ("removed", "code changed: an earlier run saved spawn 'parts', but this one returns"),
-        ("replaced", "caught the wait"),
         ("type", "the result of child 0 does not fit fold 'parts'"),
     ];
     work(&client, &["parts"], sum);
     client.send_jobs("top", cases.map(|(task, _)| NewJob::task(task, json!({})))).await.unwrap();
     for (id, (_, error)) in (1..).zip(cases) {
-        has(&death(&client, "top", id).await, error);
+        let job = with_error(&client, id, error).await;
+        let waits = job.last_error.starts_with("waits for a worker with other code");
+        assert_eq!((job.state == ItemState::Dead, waits), (id <= 4, id > 4), "{error}");
     }
 }
 

@@ -6,6 +6,7 @@ mod library;
 mod life;
 mod permissions;
 mod released;
+mod replay;
 mod shell;
 mod signals;
 mod waits;

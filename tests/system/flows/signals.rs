@@ -50,8 +50,7 @@ async fn a_signal_that_does_not_fit_waits_for_the_code_of_the_next_deploy() {
     });
     wait(&client).await;
     signal(&client, 1, "partly").await;
-    let job = after_misfit(&client, "partly").await;
-    assert!(!String::from_utf8_lossy(&job.saved().unwrap().checkpoint).contains("mismatch"));
+    after_misfit(&client, "partly").await;
     IS_DEPLOYED.store(true, Relaxed);
     assert_eq!(output(&client).await, json!("partly"));
 }
