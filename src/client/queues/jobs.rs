@@ -194,12 +194,12 @@ pub struct Job {
     source: Option<Box<JobSource>>,
     saved: Option<Box<Saved>>,
     parent: Option<Box<JobId>>,
-    /// With the dead job's checkpoint, and the length of its archive.
-    failure: Option<Box<(JobFailure, Vec<u8>, u64, Archive)>>,
+    /// With the dead job's checkpoint and archive.
+    failure: Option<Box<(JobFailure, Vec<u8>, Archive)>>,
 }
 
-/// A worker fills it in for all clones of a job.
-type Archive = Arc<OnceLock<Vec<u8>>>;
+/// Its length, and the place where a worker puts it for all clones of a job.
+type Archive = (u64, Arc<OnceLock<Vec<u8>>>);
 
 /// The queue in which a job died. If it has died in several, this is the first one.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -344,9 +344,9 @@ impl Job {
         self.failure.as_deref().map_or(&[], |(_, checkpoint, ..)| checkpoint)
     }
 
-    /// The length of the dead job's archive and its place, if it has one.
-    pub(in crate::client) fn failure_archive(&self) -> Option<(u64, &Archive)> {
-        self.failure.as_deref().filter(|it| it.2 > 0).map(|(.., bytes, archive)| (*bytes, archive))
+    /// The dead job's archive, if it has one.
+    pub(in crate::client) fn failure_archive(&self) -> Option<&Archive> {
+        self.failure.as_deref().map(|(.., archive)| archive).filter(|(bytes, _)| *bytes > 0)
     }
 
     /// If it is dead or a dead letter, and gets a failure handler: how far that is.
@@ -420,7 +420,7 @@ impl From<proto::Item> for Job {
             parent: item.parent.map(|it| Box::new(JobId { queue: it.queue, id: it.id })),
             failure: item.failure.map(|mut it| {
                 let (checkpoint, bytes) = (std::mem::take(&mut it.checkpoint), it.archive_bytes);
-                Box::new((it.into(), checkpoint, bytes, Archive::default()))
+                Box::new((it.into(), checkpoint, (bytes, Arc::default())))
             }),
         }
     }

@@ -72,8 +72,8 @@ impl Worker {
         &self,
         job: &Job,
     ) -> Option<impl Future<Output = Result<(), Stop>> + use<>> {
-        let (bytes, archive) = job.failure_archive()?;
-        let (saver, archive) = (Saver::new(Arc::new(self.clone()), job), archive.clone());
+        let (bytes, archive) = job.failure_archive()?.clone();
+        let saver = Saver::new(Arc::new(self.clone()), job);
         Some(Box::pin(
             async move { saver.archive(bytes, true).await.map(|it| drop(archive.set(it))) },
         ))

@@ -224,8 +224,8 @@ impl Turn<'_> {
         &mut self,
         mut add: impl FnMut(V, T) -> V,
     ) -> Result<(), Release> {
-        let own = [self.log.labels.end..self.log.labels.end.saturating_add(self.entry.labelled())];
-        let labels = self.log.labels.start..own[0].end;
+        let own = self.log.labels.end..self.log.labels.end.saturating_add(self.entry.labelled());
+        let labels = self.log.labels.start..own.end;
         loop {
             let page = self.results_after(self.entry.through).await?;
             if page.entries.is_empty() {
@@ -233,7 +233,7 @@ impl Turn<'_> {
             }
             let mut value = self.value()?;
             for result in &page.entries {
-                if let Some((_, result)) = self.take(result, &labels, &own)? {
+                if let Some((_, result)) = self.take(result, &labels, std::slice::from_ref(&own))? {
                     value = add(value, result);
                 }
             }

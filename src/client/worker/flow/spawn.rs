@@ -220,5 +220,5 @@ fn trim(marks: &[Mark], request: &mut SaveRequest, fits: usize) -> Option<Inputs
         request.children[mark.batch].items.truncate(mark.index);
     }
     request.children.retain(|batch| !batch.items.is_empty());
-    Some(marks[..kept].last()?.inputs.clone()).filter(|_| kept < marks.len())
+    marks[..kept].last().filter(|_| kept < marks.len()).map(|it| it.inputs.clone())
 }
