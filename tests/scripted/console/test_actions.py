@@ -50,6 +50,7 @@ def test_pause_and_purge(alone, page, look):
 
     for key in ("Enter", "Escape"):
         press(page, "Purge…")
+        expect(page.locator("dialog h2")).to_have_text("Purge mail?")
         page.keyboard.press(key)
         expect(page.locator("dialog")).to_have_count(0)
         expect(page.get_by_role("button", name="Purge…")).to_be_focused()
@@ -62,10 +63,11 @@ def test_pause_and_purge(alone, page, look):
     assert alone.counts("mail") == {"ready": 2099, "leased": 3}
     expect(page.locator("#items")).to_contain_text("No dead jobs.")
     press(page, "Purge…")
-    page.locator("dialog select").select_option("")
+    page.locator("dialog select").select_option(label="all jobs (2,102)")
+    alone.push("mail", "after the question")
     press(page, "Purge")
     expect(page.locator("#notice")).to_have_text("Removed 2,102 jobs.")
-    assert alone.counts("mail") == {}
+    assert alone.counts("mail") == {"ready": 1}
 
 
 def test_retry_and_remove_by_error(alone, page):
@@ -115,26 +117,33 @@ def test_a_retry_that_is_repeated_leaves_items_that_died_again(alone, page):
         route.abort()
 
     page.goto(alone.url("#/queues/mail"))
-    page.route("**/ChangeItems", lose_the_answer, times=1)
     press(page, "Retry failed…")
+    expect(page.locator("dialog h2")).to_have_text("Retry 1,200 dead jobs of mail?")
+    page.route("**/ChangeJobs", lose_the_answer, times=1)
     press(page.locator("dialog"), "Retry")
     expect(page.locator("dialog .error")).to_contain_text("does not answer")
     press(page.locator("dialog"), "Retry")
-    expect(page.locator("#notice")).to_contain_text("Retried 200 of 1,200 jobs.")
+    expect(page.locator("#notice")).to_contain_text("of 1,200 jobs. The others had changed")
     assert alone.counts("mail") == {"ready": 1100, "dead": 100}
 
 
 def test_a_bulk_action_shows_its_progress_and_can_be_stopped(alone, page, look):
+    """A real call ends only after half a second of work, so this makes responses of 1,000 jobs."""
     alone.push("mail", *["x"] * 2500)
-    held = []
+    held, tokens = [], []
 
     def let_a_step_pass():
         # Playwright runs its handlers only while it is called.
-        until("the page sends a step", lambda: page.title() and held).pop().continue_()
+        route = until("the page sends a step", lambda: page.title() and held).pop()
+        tokens.append(route.request.post_data_json["pageToken"])
+        alone.call("RemoveItems", queue="mail", state="STATE_READY")
+        so_far = str(1000 * len(tokens))
+        route.fulfill(json={"found": so_far, "changed": so_far, "nextPageToken": f"after {so_far}"})
 
-    page.route("**/ChangeItems", lambda route: held.append(route))
     page.goto(alone.url("#/queues/mail?state=ready"))
     press(page, "Remove these…")
+    expect(page.locator("dialog h2")).to_have_text("Remove 2,500 ready jobs of mail?")
+    page.route("**/ChangeJobs", lambda route: held.append(route))
     press(page, "Remove")
     expect(page.locator("dialog .state")).to_have_text("Removed 0 of 2,500…")
     let_a_step_pass()
@@ -143,7 +152,33 @@ def test_a_bulk_action_shows_its_progress_and_can_be_stopped(alone, page, look):
     press(page, "Stop")
     let_a_step_pass()
     expect(page.locator("#notice")).to_have_text("Removed 2,000 of 2,500 jobs. You stopped it.")
-    assert alone.counts("mail") == {"ready": 500}
+    assert (alone.counts("mail"), tokens[1:], held) == ({"ready": 500}, ["after 1000"], [])
+
+
+@pytest.mark.parametrize("end", ["fails", "is cancelled"])
+def test_run_now_revives_no_job_that_has_died_since_its_page_was_loaded(alone, page, end):
+    alone.push("mail", "x", delay="3600s")
+    page.goto(alone.url("#/queues/mail?id=1"))
+    expect(page.locator("h1")).to_contain_text("Job 1 is delayed")
+    alone.call("ChangeItems", queue="mail", action="ACTION_RETRY_NOW" if end == "fails" else "ACTION_CANCEL", ids=[1])
+    if end == "fails":
+        alone.bury("mail", 1, "no")
+    press(page, "Run now")
+    expect(page.locator("#notice")).to_have_text("Job 1 no longer waits for a time.")
+    assert alone.counts("mail") == {"dead": 1}
+
+
+def test_a_question_says_what_the_server_leaves_out(alone, page):
+    alone.call("SetQueue", queue="orders", onFailure={"ship": True})
+    alone.push("orders", "dies", "waits", headers={"task": "ship"})
+    alone.bury("orders", 1, "no")
+    page.goto(alone.url("#/queues/orders?state=ready"))
+    press(page, "Cancel these…")
+    expect(page.locator("dialog h2")).to_have_text("Cancel 1 ready job of orders?")
+    expect(page.locator("dialog .warning")).to_contain_text("This leaves out 1 failure handler")
+    press(page, "Cancel them")
+    expect(page.locator("#notice")).to_contain_text("Cancelled 1 job. This leaves out 1 failure handler")
+    assert alone.counts("orders") == {"ready": 1, "dead": 2}
 
 
 def test_a_send_replaces_a_waiting_item_or_names_the_holder_of_its_key(alone, page):
@@ -192,10 +227,9 @@ def test_an_id_keeps_all_its_64_bits(alone, page):
     page.route("**/GetItem", found)
     page.goto(alone.url(f"#/queues/mail?id={id}"))
     expect(page.locator("h1")).to_have_text(f"Job {id} is ready")
-    press(page, "Remove…")
-    with page.expect_request("**/RemoveItems") as sent:
-        press(page, "Remove")
+    with page.expect_request("**/ChangeJobs") as sent:
+        press(page, "Remove…")
     assert sent.value.post_data_json["ids"] == [id]
-    expect(page.locator("#notice")).to_have_text(f"Job {id} was gone already.")
+    expect(page.locator("#notice")).to_contain_text(f"Job {id} did not change. This leaves out 1 id: such a job never existed")
     page.goto(alone.url(f"#/queues/mail?id={2**64}"))
     expect(page.locator("h1")).to_have_text(f"mail has no job {2**64}")

@@ -1,6 +1,7 @@
 """Progress, and jobs that wait for their children."""
 
 import base64
+import json
 
 import pytest
 from browser import cells, press, sign_in
@@ -161,11 +162,11 @@ def test_cancelling_wakes_no_parent_and_catches_a_late_sibling(alone, page):
     running = alone.receive("pages")
 
     def add_sibling(route):
-        if running:
+        if running and not route.request.post_data_json.get("dryRun"):
             alone.call("Commit", acks=[running.pop()], pushes=[{"queue": "notes", "items": [item("x")], "siblings": True}])
         route.continue_()
 
-    page.route("**/ChangeFlow", add_sibling)
+    page.route("**/ChangeJobs", add_sibling)
     page.goto(alone.url("#/queues/books?id=1"))
     agree(page, "Cancel the flow…", "Cancel it")
     expect(page.locator("#notice")).to_have_text("Cancelled 9 jobs.")
@@ -198,9 +199,8 @@ def test_a_flow_says_what_the_caller_cannot_see_or_change(start, page, look, tmp
     alone.bury("pages", 1, "no")
     press(page, "Reload")
     agree(page, "Retry the flow…", "Retry")
-    expect(page.locator("dialog .error")).to_contain_text("but not 1 child. You need the permission manage")
+    expect(page.locator("#notice")).to_contain_text("This leaves out 1 descendant: you need the permission `manage`")
     look("limited-flow")
-    page.keyboard.press("Escape")
 
     agree(page, "Cancel the flow…", "Cancel it")
     expect(page.locator("h1")).to_contain_text("Job 1 was cancelled")
@@ -239,6 +239,46 @@ def test_a_job_shows_its_wait_and_gets_a_signal(start, page, look, tmp_path, pyt
     expect(page.locator("h1")).to_have_text("Job 1 is ready")
     last = alone.call("GetItem", queue="orders", id=1)["item"]["saved"]["signals"][-1]
     assert (last["name"], base64.b64decode(last["body"]), last["sender"]) == (HTML, b"true", "ann")
+
+
+def test_each_kind_of_saved_call_is_shown(alone, page, look):
+    def saved(*log):
+        return base64.b64encode(json.dumps({"flow": 1, "log": log}).encode()).decode()
+
+    def entry(call, name="", **fields):
+        return {"call": call, "name": name, **fields}
+
+    alone.push("orders", "short", "long")
+    short, long = alone.receive("orders", 2)
+    log = [
+        entry("failed", "charge", value={"class": "Declined", "message": HTML}),
+        entry("send", "mail", value=None),
+        entry("added", "sms", value=1),
+        entry("wait", "approve", timed_out=True),
+        entry("again", value=3),
+        entry("any", "approve", value={"signal": "reject", "value": 7}, sender="ada"),
+        entry("any", "paid"),
+    ]
+    alone.call("Save", lease=short, version=1, checkpoint=saved(*log), waitFor={"name": "paid", "otherNames": ["late", HTML]})
+    page.goto(alone.url("#/queues/orders?id=1"))
+    expect(page.locator("h1")).to_have_text(f"Job 1 waits for the signal paid, late or {HTML}")
+    rows = [
+        ("1", "failed charge", "failed with Declined", HTML),
+        ("2", "send mail", "sent", ""),
+        ("3", "added sms", "runs the added code", ""),
+        ("4", "wait approve", "timed out", ""),
+        ("", "again", "takes back the calls after #3; steps stay done", ""),
+        ("4", "any approve", "got the signal reject from ada", "7"),
+        ("5", "any paid", "waits for one of its signals", ""),
+    ]
+    expect(page.locator("#steps td")).to_have_text([cell for row in rows for cell in row])
+    look("steps")
+
+    archive = base64.b64encode(b"x" * 3072).decode()
+    alone.call("Save", lease=long, version=1, checkpoint=saved(entry("archive"), entry("step", "pack", value=1)), archive=archive)
+    page.goto(alone.url("#/queues/orders?id=2"))
+    expect(page.locator("#steps .empty")).to_contain_text("archive has 3")
+    expect(page.locator("#steps td")).to_have_text(["", "step pack", "done", "1"])
 
 
 def test_a_job_that_waits_for_a_signal_is_not_shown_as_delayed(alone, page):

@@ -104,6 +104,31 @@ def test_a_retry_reaches_what_failed_wherever_it_lies_and_revives_only_by_choice
     assert alone.counts("mail") == {"ready": 7, "dead": 1}
 
 
+def test_a_button_leaves_the_dead_letters_that_its_page_does_not_show(alone, page):
+    alone.push("mail", *["dead here"] * 3)
+    alone.push("failed", "dead here")
+    for queue, count in [("mail", 3), ("failed", 1)]:
+        alone.bury(queue, count, "no route")
+    alone.call("SetQueue", queue="mail", policy={"deadQueue": "failed"})
+    alone.push("mail", "dead letter")
+    alone.bury("mail", 1, "no route")
+
+    def agree(place, button, verb, notice):
+        press(place, button)
+        press(page.locator("dialog"), verb)
+        expect(page.locator("#notice")).to_have_text(notice)
+
+    page.goto(alone.url("#/queues/failed?state=dead"))
+    agree(page, "Retry these…", "Retry", "Retried 1 job.")
+    page.goto(alone.url("#/queues/mail?state=dead"))
+    agree(cells(page, "errors", "no route"), "Retry…", "Retry", "Retried 3 jobs.")
+    for button, verb, ids, notice in [("Remove these…", "Remove", [1, 2], "2 jobs"), ("Purge…", "Purge", [3], "1 job")]:
+        alone.call("ChangeItems", queue="mail", action="ACTION_CANCEL", ids=ids)
+        page.reload()
+        agree(page, button, verb, f"Removed {notice}.")
+    assert (alone.counts("mail"), alone.counts("failed")) == ({}, {"ready": 2})
+
+
 def test_a_purge_frees_the_keys_of_a_window(alone, page):
     for queue, setting, expected in [("window", "keyWindow", ["2"]), ("kept", "keepKeys", ["0"])]:
         alone.call("SetQueue", queue=queue, policy={setting: "7200s"})
@@ -114,6 +139,7 @@ def test_a_purge_frees_the_keys_of_a_window(alone, page):
         expect(page.locator(".crumbs")).to_contain_text(queue)
         press(page, "Purge…")
         press(page, "Purge")
+        expect(page.locator("#notice")).to_have_text("Removed 0 jobs." + " Freed 1 key." * (queue == "window"))
         expect(page.get_by_role("dialog")).to_have_count(0)
         assert alone.call("Push", queue=queue, items=[item("7", key="k")])["ids"] == expected
 
@@ -134,6 +160,7 @@ def test_a_retry_says_that_a_job_stays_dead_for_its_key(alone, page, dead_queue)
 
     page.goto(alone.url("#/queues/mail"))
     press(page, "Retry failed…")
+    expect(page.locator("dialog .warning")).to_contain_text(said)
     press(page.locator("dialog"), "Retry")
     expect(page.get_by_text(f"Retried 0 of 1 job. {said}")).to_be_visible()
     expect(page.get_by_text("The others had changed")).to_have_count(0)

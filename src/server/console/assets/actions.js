@@ -1,20 +1,17 @@
 // Actions on a queue, an item or a key. Those that destroy ask first. bulk.js has the actions on a filter, and
 // flow-actions.js the retry and the cancel of a job.
 
-import { call, STATES, stateName, stateOf } from "./api.js";
+import { call, getItem, STATES, stateName, stateOf } from "./api.js";
 import { CHANGES } from "./bulk.js";
-import { announce, ask, failure } from "./dialog.js";
+import { askAndChange, carryOut, dryRun, sum, UNSEEN } from "./change.js";
+import { announce, ask, failure, meanwhile } from "./dialog.js";
 import { h } from "./dom.js";
-import { count, counted, seconds } from "./format.js";
+import { count } from "./format.js";
 import { entered } from "./parts.js";
 import { children, childrenOf } from "./progress.js";
-import { loadSettings } from "./settings.js";
 import { line } from "./text.js";
 
 /** @typedef {import("./dom.js").Content} Content */
-/** @typedef {import("./dialog.js").Task} Task */
-
-const KEYS_AT_ONCE = 1000;
 
 /** @param {() => Promise<Content>} act */
 export function atOnce(act) {
@@ -22,25 +19,14 @@ export function atOnce(act) {
 }
 
 /**
- * Repeats a removal until it finds nothing or has done what the user agreed to. Without that bound, a purge would follow
- * producers for ever.
- * @param {Task} task
- * @param {number} agreed how many items the question named
- * @param {() => Promise<number>} step gives how many items it handled
+ * The request for a job where its page shows it, and not for the dead letter that it can have become since.
+ * @param {import("./bulk.js").Change} change
+ * @param {string} queue
+ * @param {string} id
+ * @returns {import("./change.js").Request}
  */
-async function repeat(task, agreed, step) {
-  let done = 0;
-  try {
-    for (let more = true; more; ) {
-      const handled = await step();
-      done += handled;
-      task.report(`Removed ${count(done)} of ${count(agreed)}…`);
-      more = handled > 0 && done < agreed && !task.stopped();
-    }
-  } catch (error) {
-    throw done > 0 && error instanceof Error ? new Error(`Removed ${counted(done, "job")}, then: ${error.message}`) : error;
-  }
-  return `Removed ${done < agreed ? `${count(done)} of ${counted(agreed, "job")}` : counted(done, "job")}.`;
+export function forJob({ change }, queue, id) {
+  return { queue, change, ids: [id], withoutLetters: true };
 }
 
 /**
@@ -70,10 +56,8 @@ export function removeItem(queue, item) {
     stored > 0 && ` This removes its ${children(stored)} too.`,
     item.child && " Its parent gets no result from it, which can fail the flow permanently.",
   );
-  ask({ title: [`Remove job ${item.id} of `, line(queue), "?"], content, verb: "Remove", destroys: true }, async () => {
-    const { removed } = await call("RemoveItems", { queue, ids: [item.id] });
-    return removed ? `Removed job ${item.id}.` : `Job ${item.id} was removed already.`;
-  });
+  const question = { title: [`Remove job ${item.id} of `, line(queue), "?"], content, verb: "Remove", destroys: true };
+  return askAndChange(CHANGES.remove.done, forJob(CHANGES.remove, queue, item.id), () => question);
 }
 
 /**
@@ -82,13 +66,11 @@ export function removeItem(queue, item) {
  */
 export function runNow(queue, id) {
   atOnce(async () => {
-    const { changed } = await call("ChangeItems", {
-      queue,
-      action: "ACTION_RETRY_NOW",
-      ids: [id],
-      states: [stateName("delayed")],
-    });
-    return changed ? `Job ${id} is ready now.` : `Job ${id} is no longer delayed.`;
+    // This change also retries a dead job. The look spares one that is dead by now, and the token one that runs after the look.
+    const plan = await dryRun({ ...forJob(CHANGES.runNow, queue, id), failedOnly: true }, UNSEEN);
+    const item = plan.dry.found && (await getItem(queue, { id }));
+    if (!item || stateOf(item) !== "delayed") return `Job ${id} no longer waits for a time.`;
+    return carryOut(CHANGES.runNow.done, [plan], UNSEEN);
   });
 }
 
@@ -108,43 +90,25 @@ export function freeKey(queue, key) {
  * @param {QueueRow} queue
  * @param {State | undefined} shown the state that is offered first
  */
-export function purge(queue, shown) {
-  /** @param {State[]} states */
-  const total = (states) => states.reduce((sum, state) => sum + queue[state], 0);
-  const choices = [
-    h("option", { value: "" }, `all jobs (${count(total(STATES))})`),
-    STATES.map((state) => h("option", { value: state, selected: state === shown }, `${state} jobs (${count(queue[state])})`)),
-  ];
+export async function purge({ name: queue }, shown) {
+  const states = [undefined, ...STATES];
+  /** Only a request without a filter frees the keys of a key window. @param {State | undefined} state */
+  const request = (state) => ({ queue, change: CHANGES.remove.change, filter: state && { states: [stateName(state)] }, withoutLetters: true });
+  const plans = await meanwhile("Counting the jobs", async (progress) => {
+    const all = [];
+    for (const state of states) all.push(await dryRun(request(state), progress));
+    return all;
+  });
+  if (!plans) return;
+  const choices = states.map((state, place) =>
+    h("option", { value: state ?? "", selected: state === shown }, `${state ?? "all"} jobs (${count(sum([plans[place]?.dry], "found"))})`),
+  );
   const content = [
     h("label", {}, "Remove", h("select", { name: "state" }, choices)),
-    h(
-      "p",
-      {},
-      CHANGES.remove.effect,
-      " Jobs that arrive meanwhile can be removed, too. Settings, schedules and subscriptions stay.",
-    ),
+    h("p", {}, CHANGES.remove.effect, " Jobs that arrive from now on stay. So do settings, schedules and subscriptions."),
   ];
-  ask({ title: ["Purge ", line(queue.name), "?"], content, verb: "Purge", destroys: true }, async (task) => {
-    const states = STATES.filter((state) => [state, ""].includes(entered(task.form, "state")));
-    const report = await repeat(task, total(states), async () => {
-      let removed = 0;
-      for (const state of states) {
-        if (!task.stopped()) removed += (await call("RemoveItems", { queue: queue.name, state: stateName(state) })).removed ?? 0;
-      }
-      return removed;
-    });
-    const freed = states.length === STATES.length && !task.stopped() ? await freeWindow(queue.name) : 0;
-    return freed > 0 ? `${report} Freed ${counted(freed, "key")}.` : report;
+  ask({ title: ["Purge ", line(queue), "?"], content, verb: "Purge", destroys: true }, (task) => {
+    const chosen = plans.filter((_, place) => (states[place] ?? "") === entered(task.form, "state"));
+    return carryOut(CHANGES.remove.done, chosen, task);
   });
-}
-
-/** Frees the keys of a key window, so that purged items can be sent again. Gives their number. @param {string} queue */
-async function freeWindow(queue) {
-  let freed = 0;
-  for (let more = seconds((await loadSettings(queue)).policy?.keyWindow) > 0; more; ) {
-    const { count: keys = 0 } = await call("FreeKey", { queue, oldest: true });
-    freed += keys;
-    more = keys === KEYS_AT_ONCE;
-  }
-  return freed;
 }

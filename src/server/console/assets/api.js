@@ -61,7 +61,7 @@ export function call(method, message) {
 
 /**
  * The pages of a list. Each is asked for when it is needed.
- * @template {"ChangeFlow" | "FindItems" | "ListQueues"} Name
+ * @template {"ChangeJobs" | "FindItems" | "ListQueues"} Name
  * @param {Name} method
  * @param {object} message
  */

@@ -5,16 +5,22 @@ import { h } from "./dom.js";
 import { patternText } from "./filter.js";
 import { count } from "./format.js";
 import { button, itemLink, note, queueLink, section, table } from "./parts.js";
-import { letterPlaces, retryAll } from "./retry.js";
+import { retryAll } from "./retry.js";
 import { link } from "./route.js";
+
+/** The places that have dead letters of a queue, or in it. @param {QueueFacts} known */
+export function letterPlaces({ dead_letters = [] }) {
+  return dead_letters.filter((place) => place.count > 0);
+}
 
 /** @param {QueueFacts} known */
 export function deathSections(known) {
   const { name, may } = known.queue;
-  const places = [...(may.manage ? [{ queue: name }] : []), ...letterPlaces(known)];
-  const retry = button("Retry failed…", () => retryAll(name, places, {}));
-  const letters = known.dead_letters?.filter((place) => place.count > 0) ?? [];
-  return [known.errors.length > 0 && deadItems(known, retry), letters.map((place, index) => deadLetters(place, index, retry))];
+  const retry = button("Retry failed…", () => retryAll(name, "all", {}));
+  /** A caller who cannot manage this queue can still send back its dead letters. @param {Monitor.DeadLetters} place */
+  const sendBack = ({ queue, source_queue: source }) => button("Retry failed…", () => retryAll(queue, "letters", { source }));
+  const letters = letterPlaces(known).map((place, index) => deadLetters(place, index, may.manage ? retry : sendBack(place)));
+  return [known.errors.length > 0 && deadItems(known, retry), letters];
 }
 
 /**
@@ -59,7 +65,7 @@ function errorTable(queue, errors, filter, retry) {
     h(
       "div.buttons",
       {},
-      button("Retry…", () => retryAll(queue, [{ queue, source: filter.source }], { ...filter, pattern })),
+      button("Retry…", () => retryAll(queue, filter.state === "dead" ? "dead" : "letters", { ...filter, pattern })),
       button("Remove…", () => changeAll(CHANGES.remove, queue, { ...filter, pattern })),
     );
   return table(errors, (group) => group.pattern, [

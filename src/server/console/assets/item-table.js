@@ -4,6 +4,7 @@ import { runNow } from "./actions.js";
 import { attemptsOf, call, STATES, stateOf } from "./api.js";
 import { preview } from "./body.js";
 import { CHANGES, changeAll, changesFor } from "./bulk.js";
+import { letterPlaces } from "./deaths.js";
 import { h } from "./dom.js";
 import { ALL_FIELDS, changed, filterForm, isFiltered, itemFilter, patternText, stateIn } from "./filter.js";
 import { finishedLink, showsFinished } from "./finished.js";
@@ -13,7 +14,7 @@ import { jobColumn, namesColumn } from "./job-columns.js";
 import { button, empty, entered, figure, itemLink, none, reload, table } from "./parts.js";
 import { blockage, isHeld, progress, signalText, signalWait, waitsForChildren, waitText } from "./progress.js";
 import { pace, suspended } from "./queue-findings.js";
-import { letterPlaces, retryAll } from "./retry.js";
+import { retryAll } from "./retry.js";
 import { link } from "./route.js";
 import { line } from "./text.js";
 
@@ -82,12 +83,12 @@ export function jobSection(known, route, content) {
     ),
   );
   // The overview counts these as dead too, but they lie in another queue.
-  const place = letterPlaces(known).find(({ source }) => source);
+  const place = letterPlaces(known).find((it) => it.source_queue);
   const letters =
     place &&
     h(
       "a",
-      { href: changed({ ...route, name: place.queue }, { state: undefined, source: place.source }) },
+      { href: changed({ ...route, name: place.queue }, { state: undefined, source: place.source_queue }) },
       "dead letters",
       !isFiltered(route) && [" ", h("b", {}, count(queue.dead_letters))],
     );
@@ -114,11 +115,11 @@ function changeButtons(known, filter, matches) {
   const queue = known.queue.name;
   /** @param {import("./bulk.js").Change} change */
   function act(change) {
-    if (change === CHANGES.sendBack) return retryAll(queue, [{ queue, source: "" }], filter);
+    if (change === CHANGES.sendBack) return retryAll(queue, "letters", filter);
     if (change !== CHANGES.retry) return changeAll(change, queue, filter);
-    // Jobs that have died here can lie in the dead-letter queue.
-    const elsewhere = letterPlaces(known).filter((place) => place.queue !== queue && filter.source === undefined);
-    return retryAll(queue, [{ queue }, ...elsewhere], filter);
+    // Jobs that have died here can lie in the dead-letter queue. But the dead letters that lie here have a button of their own.
+    const isAboutOthers = filter.source !== undefined || letterPlaces(known).some((place) => place.queue === queue);
+    return retryAll(queue, isAboutOthers ? "dead" : "all", filter);
   }
   return changesFor(matches).map((change) => button(change.label, () => act(change)));
 }

@@ -37,8 +37,9 @@ export function isHeld(item) {
 }
 
 /** @param {Queues.SignalWait} wait */
-export function signalText({ name }) {
-  return name ? ["waits for the signal ", line(name, 40)] : "sleeps";
+export function signalText({ name, otherNames = [] }) {
+  const others = otherNames.map((other, place) => [place + 1 < otherNames.length ? ", " : " or ", line(other, 40)]);
+  return name ? ["waits for the signal ", line(name, 40), others] : "sleeps";
 }
 
 /** Such as "1 child" or "2 dead children". @param {number} amount */
