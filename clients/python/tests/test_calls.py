@@ -60,8 +60,7 @@ def test_batches_and_listings_have_any_length(client):
     assert client.push("q", []) == []
 
 
-@pytest.mark.parametrize("may_read", [True, False])
-def test_a_retry_of_all_items_leaves_those_that_die_again(cluster, client, may_read):
+def test_a_retry_of_all_items_leaves_those_that_die_again(cluster, client):
     def bury():
         return client.release(client.receive("q", max_items=100), dead=True)
 
@@ -69,22 +68,18 @@ def test_a_retry_of_all_items_leaves_those_that_die_again(cluster, client, may_r
     for _ in range(12):
         bury()
     client.cancel_flow("q", client.send("q", "cancelled"))
-    once = [bury] if may_read else []
+    once = [bury]
 
-    def passed_on(method):
-        def call(request):
-            answer = forward(cluster.endpoints[0], method, request)
-            while once and method == "ChangeItems":
-                once.pop()()
-            return answer
+    def lose_a_response(request):
+        answer = forward(cluster.endpoints[0], "ChangeJobs", request)
+        if once and answer.changed:
+            once.pop()()
+            raise Refusal("UNAVAILABLE", "NO_VIEW")
+        return answer
 
-        return call
-
-    calls = {method: passed_on(method) for method in ("RetryItems", "ChangeItems", "ListQueues")}
-    find_items = passed_on("FindItems") if may_read else refuse("PERMISSION_DENIED", "RIGHT_MISSING")
-    with Fake(FindItems=find_items, **calls) as fake:
-        assert ftqueue.Client(fake.endpoint, timeout=30).retry_items("q") == 1_200
-    assert counts(client, "q") == ((1_100, 0, 0, 101) if may_read else (1_200, 0, 0, 1))
+    with Fake(ChangeJobs=lose_a_response) as fake:
+        ftqueue.Client(fake.endpoint, timeout=30).retry_items("q")
+    assert counts(client, "q") == (1_100, 0, 0, 101)
 
 
 def test_options_reach_the_replicas(client):

@@ -1,7 +1,6 @@
 """Filters, changes, keys, and items that replace others."""
 
 import asyncio
-import functools
 from datetime import UTC, datetime, timedelta
 
 import pytest
@@ -78,9 +77,10 @@ def test_only_the_items_of_an_outage_are_retried(client):
     assert counts(client, "q") == (1_200, 0, 0, 3)
 
 
-def test_a_search_of_several_pages_selects_every_item(client):
+def test_a_change_of_several_requests_reaches_every_item(client):
     client.push("q", [""] * 10_050)
-    assert client.change_items("q", "remove", Filter(state="ready")) == 10_050
+    assert client.change_items("q", "cancel", range(1, 10_051)) == 10_050
+    assert client.change_items("q", "remove", Filter(state="dead")) == 10_050
 
 
 def test_changes_by_id_with_asyncio(cluster, client):
@@ -102,37 +102,57 @@ def test_changes_by_id_with_asyncio(cluster, client):
     until(lambda: counts(client, "q") == (0, 0, 0, 0))
 
 
-def test_a_lost_answer_does_not_retry_an_item_twice(cluster, client):
+@pytest.mark.parametrize("which", [Filter(state="dead"), [1]])
+def test_a_lost_answer_does_not_retry_an_item_twice(cluster, client, which):
     client.send("q", "x")
     kill_ready(client, "first")
 
     def change(request):
-        answer = forward(cluster.endpoints[0], "ChangeItems", request)
+        answer = forward(cluster.endpoints[0], "ChangeJobs", request)
         if answer.changed:
             kill_ready(client, "again")
             raise Refusal("UNAVAILABLE", "NO_VIEW")
         return answer
 
-    reads = {name: functools.partial(forward, cluster.endpoints[0], name) for name in ("FindItems", "GetQueue")}
-    with Fake(ChangeItems=change, **reads) as fake:
-        unlucky = ftqueue.Client(fake.endpoint, timeout=30)
-        assert unlucky.change_items("q", "retry", Filter(state="dead")) == 0
-        assert len(fake.requests) == 4
-        with pytest.raises(ftqueue.Unavailable, match="outcome unknown"):
-            unlucky.change_items("q", "retry", [1])
-        assert len(fake.requests) == 5
+    with Fake(ChangeJobs=change) as fake:
+        assert ftqueue.Client(fake.endpoint, timeout=30).change_items("q", "retry", which) == 0
+        assert len(fake.requests) == 3
+    assert [item.last_error for item in client.list_items("q", state="dead")] == ["again"]
 
 
-def test_an_item_that_leaves_the_state_of_the_filter_is_spared(cluster, client):
+def test_an_item_that_leaves_the_state_of_the_filter_or_comes_later_is_spared(cluster, client):
     client.send("q", "x")
 
     def change(request):
-        client.receive("q")
-        return forward(cluster.endpoints[0], "ChangeItems", request)
+        if not request.dry_run:
+            client.receive("q")
+            client.send("q", "late")
+        return forward(cluster.endpoints[0], "ChangeJobs", request)
 
-    with Fake(ChangeItems=change, FindItems=lambda it: forward(cluster.endpoints[0], "FindItems", it)) as fake:
+    with Fake(ChangeJobs=change) as fake:
         assert ftqueue.Client(fake.endpoint, timeout=30).change_items("q", "remove", Filter(state="ready")) == 0
-    assert counts(client, "q") == (0, 1, 0, 0)
+    assert counts(client, "q") == (1, 1, 0, 0)
+
+
+def test_a_filter_without_states_takes_dead_jobs_too_and_frees_no_keys(client):
+    client.set_queue("q", key_window=600)
+    client.send("q", "dead", key="k")
+    kill_ready(client, "no")
+    client.send("q", "ready")
+    assert client.change_items("q", "cancel", Filter()) == 2
+    assert client.change_items("q", "remove", Filter()) == 2
+    assert client.get_key("q", "k").taken
+
+
+def test_the_log_says_what_a_change_has_left_out(client, caplog):
+    client.set_queue("other")
+    ids = client.push("q", ["x", "y"])
+    caplog.set_level("INFO", "ftqueue")
+    assert client.move_items_by_id("q", [], to="other") == ftqueue.Moved(moved=0, stayed=0)
+    assert client.move_items_by_id("q", [*ids, 99]) == ftqueue.Moved(moved=0, stayed=3)
+    said = {it.levelname: it.message for it in caplog.records}
+    assert "2 jobs stay: only a job that died in another queue can go back" in said["WARNING"]
+    assert "this leaves out 1 id" in said["INFO"]
 
 
 def test_an_item_says_what_it_waits_for(client):

@@ -42,6 +42,11 @@ def test_a_removal_leaves_them(client):
     assert (client.change_items("q", "remove", Filter(state="dead")), client.get_queue("failed").ready) == (1, 4)
 
 
+@pytest.mark.usefixtures("letters")
+def test_retry_items_leaves_them(client):
+    assert (client.retry_items("q"), client.retry_items("failed"), client.get_queue("failed").ready) == (1, 0, 4)
+
+
 def test_a_task_retries_its_dead_letter(client):
     app = ftqueue.App()
     app.queue("default", dead_queue="failed")

@@ -56,7 +56,7 @@ class _WatchedSession(Session):
         if method == "Advance":
             clock.advanced += response.passed.ToTimedelta()
         # A worker learns of a cancel within seconds, which a test must not depend on.
-        if method in ("ChangeItems", "ChangeFlow", "RemoveItems") and (running := self.watch.running.copy()):
+        if method in ("ChangeJobs", "ChangeFlow", "RemoveItems") and (running := self.watch.running.copy()):
             checked = yield from super().call("CheckLeases", pb.CheckLeasesRequest(leases=running))
             for lease in checked.cancelled:
                 running[lease]()

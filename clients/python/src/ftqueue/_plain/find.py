@@ -1,20 +1,17 @@
 """The calls that find and change items, and those for keys. Each becomes a method of `Client` and of `AsyncClient`."""
 
-import contextlib
-import logging
+import dataclasses
 from collections.abc import Iterable
 from typing import get_args
 
-from ..errors import Denied, NotFound
-from ..values import Change, Filter, Item, Key, Moved, Page
+from ..values import Change, Filter, Item, Key, Moved, Page, State
 from . import convert, pb
-from .queues import MAX_TOUCHED, change_ids, list_pages, select, thousands, warn_of_dead
+from .queues import MAX_TOUCHED, change_jobs, list_pages
 from .session import Session
 from .steps import Steps
 
-log = logging.getLogger("ftqueue")
-# How many dead-letter queues in a row are searched.
-_DEPTH = 4
+# The most ids of one request.
+_MOST_IDS = 10_000
 
 
 def find_items(
@@ -36,13 +33,12 @@ def change_items(
 ) -> Steps[int]:
     """Retries, cancels or removes the items that match a filter, or those with these ids. Returns how many.
 
-    It first finds all matches, which needs the right `read`, and then changes 1,000 at a time. It leaves out an item
-    that has left the filter's states meanwhile, and does not retry one that has run since. So each is changed once.
-    After a failover the count can be too low. A retry by ids is not repeated after a try of unknown outcome.
+    It takes no job that is sent after it has begun, and retries none that has run since. So each is changed once.
+    After a failover the count can be too low. A filter on more than `state`, `key` and `cause` needs the right `read`.
 
     A retry also moves the queue's dead letters back that match or had these ids, unless the filter is `Filter()`.
     They get new ids. It takes cancelled and expired jobs only by their ids, or by a filter with a key or a cause.
-    If a job cannot return, a warning says why.
+    A cancel takes failure handlers only by their ids or their task. The log says what was left out, and why.
 
     Args:
         change: `retry` revives dead jobs, each with its flow. `retry_now` makes delayed ones ready too. `cancel` makes
@@ -55,61 +51,27 @@ def change_items(
     is_retry = change in ("retry", "retry_now")
     if (mode := convert.retry_mode(from_start, resume)) and not is_retry:
         raise TypeError("from_start and resume are only for a retry")
-    request = pb.ChangeItemsRequest(queue=queue, action=f"ACTION_{change.upper()}", mode=mode)
+    request = pb.ChangeJobsRequest(queue=queue, change=f"CHANGE_{change.upper()}", mode=mode)
+    request.without_letters = not is_retry or which == Filter()
+    if isinstance(which, Filter) and which.state is None and not is_retry:
+        # Without states, a cancel would leave the dead jobs, and a removal of all jobs would free their keys too.
+        which = dataclasses.replace(which, state=get_args(State))
+    responses = yield from _change(session, request, which)
+    return sum(it.changed for it in responses)
+
+
+def _change(
+    session: Session, request: pb.ChangeJobsRequest, which: Filter | Iterable[int]
+) -> Steps[list[pb.ChangeJobsResponse]]:
     if isinstance(which, Filter):
-        search = pb.FindItemsRequest(queue=queue, filter=convert.item_filter(which), ids_only=True)
-        ids, next_lease = yield from select(session, search)
-        request.states.extend(search.filter.states)
-        request.before_lease = next_lease if is_retry else 0
-        request.failed_only = is_retry and not (which.key or which.cause)
-        # The letters are found first too, so that a job that dies again is not retried twice.
-        dead = (yield from _letters(session, queue, _among_letters(queue, which))) if is_retry else {}
-    else:
-        ids, dead = sorted(set(which)), {}
-        # A search of the dead-letter queue takes long, so a single id gets one only if it needs it.
-        if is_retry and len(ids) > 1:
-            dead = yield from _letters(session, queue, [pb.ItemFilter(source_ids=part) for part in thousands(ids)])
-    total = yield from change_ids(session, request, ids)
-    if is_retry and not isinstance(which, Filter) and len(ids) == 1 and not total:
-        dead = yield from _letters(session, queue, [pb.ItemFilter(source_ids=ids)])
-    for place, found in dead.items():
-        try:
-            total += (yield from move_items_by_id(session, place, found, from_start=from_start, resume=resume)).moved
-        except Denied as error:
-            log.warning("%d dead letter(s) of queue %r stay in %r: %s", len(found), queue, place, error)
-    return total
-
-
-def dead_queues(session: Session, queue: str) -> Steps[list[str]]:
-    """The dead-letter queues that can have ready jobs of a queue, as far as the caller can follow them."""
-    found: list[pb.Queue] = []
-    with contextlib.suppress(Denied, NotFound):
-        place = (yield from session.call("GetQueue", pb.GetQueueRequest(queue=queue))).queue
-        while len(found) < _DEPTH and place.policy.dead_queue not in ("", queue, *(it.name for it in found)):
-            place = (yield from session.call("GetQueue", pb.GetQueueRequest(queue=place.policy.dead_queue))).queue
-            found.append(place)
-    return [it.name for it in found if it.ready]
-
-
-def _among_letters(queue: str, which: Filter) -> list[pb.ItemFilter]:
-    """The filter for the dead letters of a queue, if it means any. As in `ftqueue retry`, an empty one does not."""
-    wanted = convert.item_filter(which)
-    takes_dead = not wanted.states or pb.Item.STATE_DEAD in wanted.states
-    return [wanted] if takes_dead and wanted.ByteSize() and which.source in (None, queue) and not which.parent else []
-
-
-def _letters(session: Session, queue: str, filters: list[pb.ItemFilter]) -> Steps[dict[str, list[int]]]:
-    """The ids of a queue's dead letters that match any of the filters, by the queue that has them."""
-    found: dict[str, list[int]] = {}
-    for place in (yield from dead_queues(session, queue)) if filters else ():
-        try:
-            for wanted in filters:
-                search = pb.FindItemsRequest(queue=place, filter=wanted, ids_only=True)
-                search.filter.states[:], search.filter.source_queue = [pb.Item.STATE_READY], queue
-                found.setdefault(place, []).extend((yield from select(session, search))[0])
-        except Denied as error:
-            log.warning("the dead letters of queue %r stay in %r: %s", queue, place, error)
-    return found
+        request.filter.CopyFrom(convert.item_filter(which))
+        return [(yield from change_jobs(session, request))]
+    # No ids make no request: one without ids would take all jobs.
+    ids, responses = sorted(set(which)), []
+    for at in range(0, len(ids), _MOST_IDS):
+        request.ids[:] = ids[at : at + _MOST_IDS]
+        responses.append((yield from change_jobs(session, request)))
+    return responses
 
 
 def move_items_by_id(
@@ -124,22 +86,16 @@ def move_items_by_id(
     """`move_items` for the ready and delayed items that match a filter, or have these ids. They keep their delays.
 
     Without `to`, this retries chosen dead letters, and `retry_flow` explains `from_start` and `resume`.
-    A filter needs the right `read`.
+    A filter on more than `state`, `key` and `cause` needs the right `read`. The log says why items have stayed.
     """
     if to == "":
         raise ValueError("to cannot be empty: leave it out to move the items back to their sources")
     mode = convert.retry_mode(from_start, resume)
-    if isinstance(which, Filter):
-        search = pb.FindItemsRequest(queue=queue, filter=convert.item_filter(which), ids_only=True)
-        which, _ = yield from select(session, search)
-    ids, moved, skipped, left = sorted(set(which)), 0, 0, list[pb.LeftDead]()
-    for part in thousands(ids):
-        request = pb.MoveItemsByIdRequest(queue=queue, to_queue=to, ids=part, mode=mode)
-        answer = yield from session.call("MoveItemsById", request)
-        moved, skipped = moved + answer.moved, skipped + answer.skipped
-        left += answer.left_dead
-    warn_of_dead(queue, left)
-    return Moved(moved=moved, stayed=len(ids) - moved, skipped=skipped)
+    request = pb.ChangeJobsRequest(queue=queue, change="CHANGE_MOVE", to_queue=to, mode=mode)
+    responses = yield from _change(session, request, which)
+    moved, skipped = sum(it.changed for it in responses), sum(it.skipped for it in responses)
+    left_out = sum(left.count for it in responses for left in it.left_out)
+    return Moved(moved=moved, stayed=left_out + skipped, skipped=skipped)
 
 
 def get_key(session: Session, queue: str, key: str) -> Steps[Key]:

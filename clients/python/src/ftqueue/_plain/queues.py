@@ -20,6 +20,14 @@ log = logging.getLogger("ftqueue")
 T = TypeVar("T")
 # The most that one request lists, removes, retries or moves.
 MAX_TOUCHED = 1_000
+# A correct program meets these reasons all the time, so they are no warnings.
+_EXPECTED = {
+    pb.LeftOut.WHY_CANCELLED,
+    pb.LeftOut.WHY_EXPIRED,
+    pb.LeftOut.WHY_NO_SUCH_JOB,
+    pb.LeftOut.WHY_UNCHANGED,
+    pb.LeftOut.WHY_SETTLING,
+}
 _SHARED_KEY = "the schedules %r and %r share the key %r, so one can skip the other: give each its own"
 # Seconds for a call that only serves a warning.
 _LOOK = 2.0
@@ -154,65 +162,37 @@ def warn_of_dead(queue: str, left: Iterable[pb.LeftDead]) -> None:
 def retry_items(session: Session, queue: str, *, ids: Iterable[int] | None = None) -> Steps[int]:
     """Retries the dead jobs with these ids, or all that have failed, each with its flow. Returns how many.
 
-    Without ids, cancelled and expired jobs stay dead, and so does one that dies again meanwhile. More than 1,000 jobs are
-    searched first, which needs the right `read`. Without it, one that dies again can take the place of another.
-    If a job cannot return, a warning says why. A try of unknown outcome is not repeated.
+    It takes no dead letters. Without ids, cancelled and expired jobs stay dead, and so does one that dies again
+    meanwhile. If a job cannot return, a warning says why. With ids, a try of unknown outcome is not repeated.
     """
-    request, left = pb.RetryItemsRequest(queue=queue), list[pb.LeftDead]()
+    if ids is None:
+        request = pb.ChangeJobsRequest(queue=queue, change="CHANGE_RETRY", without_letters=True)
+        return (yield from change_jobs(session, request)).changed
+    left = list[pb.LeftDead]()
 
     def count(answer: pb.RetryItemsResponse) -> int:
         left.extend(answer.left_dead)
         return answer.retried
 
-    if ids is not None:
-        total = yield from _change(session, "RetryItems", request, dict.fromkeys(ids), count)
-        warn_of_dead(queue, left)
-        return total
-    dead = total = 0
-    # RetryItems then says whether the queue or a right is missing.
-    with contextlib.suppress(NotFound):
-        dead = (yield from get_queue(session, queue)).dead
-    # A call without ids retries the lowest ids. A second call would repeat those that have died again meanwhile.
-    if dead > MAX_TOUCHED:
-        search = pb.FindItemsRequest(queue=queue, filter={"states": ["STATE_DEAD"]}, ids_only=True)
-        with contextlib.suppress(Denied):
-            found, lease = yield from select(session, search)
-            change = pb.ChangeItemsRequest(queue=queue, action="ACTION_RETRY", before_lease=lease, failed_only=True)
-            return (yield from change_ids(session, change, found))
-    for _ in range(0, max(dead, 1), MAX_TOUCHED):
-        # Each call meets again the jobs that the previous one has left dead.
-        left.clear()
-        total += count((yield from session.call("RetryItems", request)))
+    total = yield from _change(session, "RetryItems", pb.RetryItemsRequest(queue=queue), dict.fromkeys(ids), count)
     warn_of_dead(queue, left)
     return total
 
 
-def select(session: Session, search: pb.FindItemsRequest) -> Steps[tuple[list[int], int]]:
-    """The ids of all matches, and the first lease after the search began."""
-    ids: list[int] = []
-    next_leases: list[int] = []
+def change_jobs(session: Session, request: pb.ChangeJobsRequest) -> Steps[pb.ChangeJobsResponse]:
+    """Makes all calls of a request, and logs what it has left out. The last response has the counts of all."""
+    # With the token of a dry run, each call can be repeated at another replica.
+    request.dry_run, request.page_token = True, ""
+    token = (yield from session.call("ChangeJobs", request)).start_token
     while True:
-        page = yield from session.call("FindItems", search)
-        ids += page.ids
-        next_leases.append(page.next_lease)
-        if not page.next_page_token:
-            return ids, min(next_leases)
-        search.page_token = page.next_page_token
-
-
-def change_ids(session: Session, request: pb.ChangeItemsRequest, ids: list[int]) -> Steps[int]:
-    total, left = 0, list[pb.LeftDead]()
-    for part in thousands(ids):
-        request.ids[:] = part
-        answer = yield from session.call("ChangeItems", request)
-        total += answer.changed
-        left += answer.left_dead
-    warn_of_dead(request.queue, left)
-    return total
-
-
-def thousands(ids: list[int]) -> list[list[int]]:
-    return [ids[at : at + MAX_TOUCHED] for at in range(0, len(ids), MAX_TOUCHED)]
+        request.dry_run, request.page_token = False, token
+        page: pb.ChangeJobsResponse = yield from session.call("ChangeJobs", request)
+        if not (token := page.next_page_token):
+            break
+    for left in page.left_out:
+        log.log(logging.INFO if left.why in _EXPECTED else logging.WARNING, "queue %r: %s", request.queue, left.message)
+    warn_of_dead(request.queue, page.left_dead)
+    return page
 
 
 def move_items(session: Session, queue: str, *, to: str | None = None, limit: int | None = None) -> Steps[Moved]:
