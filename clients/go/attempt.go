@@ -29,6 +29,7 @@ func (w *Worker) newJob(item api.Item) (context.Context, *Job) {
 	job.saver.size = len(value(item.Saved).Checkpoint)
 	ctx, stop := context.WithCancelCause(context.WithValue(w.working, jobKey{}, job))
 	job.untimed, job.stop = ctx, stop
+	job.prepareFlow()
 	w.keeper.hold(job)
 	return ctx, job
 }
@@ -55,14 +56,13 @@ func (h *handler) isSpent(attempt uint32) bool { return h.maxAttempts > 0 && att
 
 var unknownTask = handler{run: func(_ context.Context, job *Job) (any, error) {
 	if job.Topic != "" {
-		return nil, job.misfit(fmt.Errorf("this worker has no task for the topic %q: deploy one that has, or unsubscribe the queue", job.Topic))
+		return nil, misfit("this worker has no task for the topic %q: deploy one that has, or unsubscribe the queue", job.Topic)
 	}
-	return nil, job.misfit(fmt.Errorf("this worker has no task %q: deploy one that handles it, and keep an old name until its jobs are done", job.Task))
+	return nil, misfit("this worker has no task %q: deploy one that handles it, and keep an old name until its jobs are done", job.Task)
 }}
 
 // start takes a slot, runs the job, and reports how it ended.
 func (w *Worker) start(ctx context.Context, job *Job) {
-	job.flow.since = time.Now()
 	w.update(func() { w.running++; w.held++ })
 	go func() {
 		defer w.update(func() { w.held--; w.settled++ })
@@ -128,12 +128,12 @@ func (j *Job) supervise(ctx context.Context) (err error) {
 
 var errGoexit = errors.New("its function called runtime.Goexit")
 
-// guard reports how a function has ended, also if that ends its goroutine. exitIfLeaving looks for this name in the stack.
+// guard reports how a function has ended, also if that ends its goroutine.
 func (j *Job) guard(function func() error, report func(error)) {
 	err := errGoexit
 	defer func() {
-		if err == errGoexit && j.decide(nil) == errLeaves {
-			err = errLeaves
+		if err == errGoexit {
+			err = j.conclude(err)
 		}
 		report(err)
 	}()
@@ -161,12 +161,8 @@ func (j *Job) explain(ctx context.Context, err error) error {
 	if cause == nil {
 		return j.unlessSignalled(err)
 	}
-	// The job leaves, even if its function still waits for the goroutine of its step.
-	if cause == errLeaves {
-		return errLeaves
-	}
 	// A time limit costs the attempt, even if the function then snoozes.
-	if end, _ := errors.AsType[*ending](err); value(end).untried && errors.Is(cause, ErrTimeLimit) {
+	if end, _ := errors.AsType[*ending](err); value(end).snooze && errors.Is(cause, ErrTimeLimit) {
 		err = errors.New(end.Error())
 	}
 	if !IsFailure(err) {
@@ -182,15 +178,8 @@ func (j *Job) explain(ctx context.Context, err error) error {
 }
 
 func (j *Job) runMiddleware(ctx context.Context) error {
-	next := func(inner context.Context) error {
-		if len(j.worker.config.Middleware) == 0 {
-			return j.explain(ctx, j.run(inner))
-		}
-		// A job that leaves ends its goroutine, but middleware must go on.
-		ended := make(chan error, 1)
-		go j.guard(func() error { return j.run(inner) }, func(err error) { ended <- err })
-		return j.explain(ctx, <-ended)
-	}
+	j.flow.deadline, _ = ctx.Deadline()
+	next := func(inner context.Context) error { return j.explain(ctx, j.run(inner)) }
 	for _, middleware := range slices.Backward(j.worker.config.Middleware) {
 		inner := next
 		next = func(ctx context.Context) error {
@@ -202,6 +191,13 @@ func (j *Job) runMiddleware(ctx context.Context) error {
 
 func (j *Job) run(ctx context.Context) error {
 	return j.conclude(recovering(func() error {
+		j.flow.deadline, _ = ctx.Deadline()
+		// A function must not begin with a log that it cannot read. But the handler of a dead letter need not resume that.
+		if j.Source == nil && j.handler != &unknownTask {
+			if err := j.flow.load(); err != nil {
+				return err
+			}
+		}
 		result, err := j.handler.run(ctx, j)
 		// Many functions return nil once their context has ended, although they have not done their work.
 		// Nothing tells those from one that has finished late, and a retry is safer than a lost job.
@@ -213,7 +209,6 @@ func (j *Job) run(ctx context.Context) error {
 			err = j.endFlow(ctx)
 		}
 		if err != nil {
-			j.forgetMismatch(ctx)
 			return err
 		}
 		return j.returned(result)
@@ -226,11 +221,8 @@ func (j *Job) conclude(err error) error {
 	if verdict == nil {
 		return err
 	}
-	if errors.Is(verdict, ErrWaiting) && !errors.Is(err, ErrWaiting) {
-		return j.mistake("its code caught the wait and returned %v: return that error, or wrap it with %%w", err)
-	}
 	if after, ok := errors.AsType[*afterFailure](verdict); ok {
-		if end, _ := errors.AsType[*ending](err); value(end).dead {
+		if isRejection(err) {
 			return err
 		}
 		return cmp.Or(after.stepError, err, verdict)

@@ -156,7 +156,7 @@ func (j *Job) canStart(headers map[string]string, queue string) bool {
 // runBatch runs the children of a batch, and fills the arguments of its task.
 func (j *Job) runBatch(ctx context.Context, args any) error {
 	if !takesResults(reflect.TypeOf(args)) {
-		return j.unfit(errNoBatch)
+		return misfit("%w", errNoBatch)
 	}
 	var body batchBody
 	if err := json.Unmarshal(j.Body, &body); err != nil || body.Jobs == nil {
@@ -164,7 +164,7 @@ func (j *Job) runBatch(ctx context.Context, args any) error {
 	}
 	for _, part := range body.Jobs {
 		if task := part.Headers[taskHeader]; !j.canStart(part.Headers, part.Queue) {
-			return j.misfit(fmt.Errorf("this worker lets no batch start %.100q in %.100q: see BatchQueues", task, part.Queue))
+			return misfit("this worker lets no batch start %.100q in %.100q: see BatchQueues", task, part.Queue)
 		}
 	}
 	if len(body.Arguments) > 0 {
@@ -184,7 +184,7 @@ func (j *Job) runBatch(ctx context.Context, args any) error {
 	}
 	encoded, _ := marshal(map[string]any{"results": results})
 	if err := j.unmarshal(encoded, args); err != nil {
-		return j.mismatch(ctx, "the results of its children do not fit: %w", err)
+		return misfit("the results of its children do not fit: %w", err)
 	}
 	return nil
 }

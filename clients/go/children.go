@@ -53,22 +53,87 @@ type childResult struct {
 	Siblings int             `json:"siblings,omitzero"`
 }
 
+// family is what a run knows of its children.
+type family struct {
+	// The next label.
+	label int
+	// The previous join or fold in the log.
+	joined entry
+	// What the next join covers.
+	unjoined cover
+	// Whether later runs can need the results of a join.
+	keepsResults bool
+	// Of this run's latest join or fold: how many children have failed or were skipped, and the positions without a result.
+	failures, skipped int
+	missing           []int
+}
+
+// A cover has the spawns of one join.
+type cover struct {
+	spans []span
+	// How many labels they have, and the result that precedes theirs.
+	labels int
+	after  uint64
+	// The sums of the joins that the run has passed over since the first of them.
+	failed, excused int
+}
+
+// A span has the labels of one spawn, and the position of the first one in its join.
+type span struct{ first, count, position int }
+
+// number gives labels to the children of a spawn or a fold, and returns how many.
+func (f *family) number(e *entry) int {
+	if e.NoResults {
+		return 0
+	}
+	f.label, f.keepsResults = f.label+e.Sent, f.keepsResults || (e.Call == "spawn" && e.Sent > 0)
+	return e.Sent
+}
+
+// skip notes an entry that no call has taken.
+func (f *family) skip(e *entry) {
+	if f.number(e); e.Failed != nil {
+		f.joined = *e
+	}
+	if e.Call == "join" && f.unjoined.spans != nil {
+		f.unjoined.failed, f.unjoined.excused = f.unjoined.failed+value(e.Failed), f.unjoined.excused+e.Excused
+	}
+}
+
 // Spawn sends jobs as children, each exactly once. They must be the same in every run, so do not range over a map.
 // It returns [ErrWaiting] while the window or their queue is full. An iterator that fails must panic: a return ends the input for good.
+// Once all are sent, later runs read no iterator again. They still compare the list of [Task.Each], and wait for other code if it differs.
 func Spawn(ctx context.Context, job *Job, name string, children iter.Seq[NewJob], options ...FlowOption) error {
 	o := optionsOf(options)
 	if o.allowFailures {
 		return job.mistake("spawn %q has AllowFailures: give that to Join", name)
 	}
-	return job.logged(ctx, "spawn", name, func(e *entry) error { return job.decide(job.spawn(ctx, e, children, o)) })
+	return job.logged(ctx, callID{"spawn", name}, func(e *entry) error { return job.spawn(ctx, e, children, o) })
 }
 
 func (j *Job) spawn(ctx context.Context, e *entry, children iter.Seq[NewJob], o flowOptions) error {
+	if e.NoResults = o.noResults; !e.Ended || isList(children) {
+		if err := j.sendChildren(ctx, e, children, o); err != nil {
+			return err
+		}
+	}
+	f, c := &j.flow, &j.flow.unjoined
+	if c.spans == nil {
+		c.after = f.joined.Through
+	}
+	first := f.label
+	count := f.number(e)
+	c.spans, c.labels = append(c.spans, span{first, count, c.labels}), c.labels+count
+	return nil
+}
+
+// sendChildren checks the inputs that were sent before, and sends the next ones.
+func (j *Job) sendChildren(ctx context.Context, e *entry, children iter.Seq[NewJob], o flowOptions) error {
 	if e.Checked == 0 {
 		e.Checked = max(o.window, 1000)
 	}
 	differs := func(where string) error {
-		return j.mismatch(ctx, "%s %q: its input differs from that of an earlier run, in %s", e.Call, e.Name, where)
+		return misfit("%v: its input differs from that of an earlier run, in %s: read what can change in a step", e.callID, where)
 	}
 	part := bundle{bytes: maxSaved}
 	var taken []spawned
@@ -132,9 +197,6 @@ func (j *Job) spawn(ctx context.Context, e *entry, children iter.Seq[NewJob], o 
 	if seen < e.Sent {
 		return differs("its length")
 	}
-	if j.flow.unjoined = true; !o.noResults {
-		j.flow.label += e.Sent
-	}
 	if e.Ended {
 		return nil
 	}
@@ -152,14 +214,14 @@ func (j *Job) spawn(ctx context.Context, e *entry, children iter.Seq[NewJob], o 
 // The worker needs the permission read or work on the queues of children with results. Without it, the job waits until that is granted.
 func Join[R any](ctx context.Context, job *Job, options ...FlowOption) (results []R, err error) {
 	f := &job.flow
-	err = job.logged(ctx, "join", "", func(e *entry) error {
+	err = job.logged(ctx, callID{Call: "join"}, func(e *entry) error {
 		if e.Failed == nil && job.saver.counts().Live > 0 {
-			return job.decide(waiting{})
+			return waiting{}
 		}
-		labels := f.label - f.firstLabel
+		c, labels := f.unjoined, f.unjoined.labels
 		values, has := make([]R, labels), make([]bool, labels)
-		reading := entry{Through: f.joined.Through}
-		counts, err := readResults(ctx, job, &reading, e, labels, func() error { return nil }, func(index int, result R) {
+		reading := entry{Through: c.after}
+		counts, err := readResults(ctx, job, &reading, e, c, func() error { return nil }, func(index int, result R) {
 			if index < 0 {
 				values = append(values, result)
 			} else {
@@ -173,23 +235,22 @@ func Join[R any](ctx context.Context, job *Job, options ...FlowOption) (results 
 			}
 		}
 		if err == nil && e.Failed == nil {
-			e.Through = reading.Through
+			e.Through = max(reading.Through, f.joined.Through)
 			o := optionsOf(options)
-			join := api.Join{Missing: uint64(max(labels-reading.Got, 0)), Lost: uint64(reading.Lost), AllowFailures: o.allowFailures}
+			join := api.Join{Missing: uint64(max(labels-reading.Got-c.failed, 0)), Lost: uint64(reading.Lost), AllowFailures: o.allowFailures}
 			if o.needsResults || promisesResult(reflect.TypeFor[R]()) {
-				join.Needed = uint64(len(gaps))
+				join.Needed = uint64(max(len(gaps)-c.failed, 0))
 			}
 			err = job.judgeAndSave(ctx, e, counts, labels, join)
 		}
-		if err == nil && labels-reading.Got > *e.Failed {
+		if err == nil && labels-reading.Got > *e.Failed+c.failed {
 			err = job.mistake("results that an earlier run has joined are lost: see `ftqueue check-bodies`")
 		}
 		if err == nil {
-			results, f.keepsResults = values, f.keepsResults || labels > 0
-			f.pass(e)
-			f.missing = gaps
+			results = values
+			f.pass(e, gaps)
 		}
-		return job.decide(err)
+		return err
 	})
 	return results, err
 }
@@ -197,14 +258,15 @@ func Join[R any](ctx context.Context, job *Job, options ...FlowOption) (results 
 // joinAtEnd waits for the children that the function has not joined. It reads no result, and so needs no permission for any.
 // It saves no entry, because a Join that a deploy adds in its place would miss those results.
 func (j *Job) joinAtEnd(ctx context.Context) error {
-	return j.logged(ctx, "join", "", func(e *entry) error {
-		if e.Failed != nil {
+	return j.alone(callID{Call: "join"}, func() error {
+		f := &j.flow
+		if f.seek(func(e *entry) bool { return e.Call == "join" }) && j.reopened(f.log[f.cursor]).Failed != nil {
 			return nil
 		}
-		if j.saver.counts().Live > 0 {
-			return j.decide(waiting{})
+		if f.passOver(len(f.log)); j.saver.counts().Live > 0 {
+			return waiting{}
 		}
-		return j.decide(j.askVerdict(ctx, e, afterAll, api.Join{}))
+		return j.askVerdict(ctx, &entry{}, afterAll, api.Join{})
 	})
 }
 
@@ -216,11 +278,11 @@ func promisesResult(result reflect.Type) bool {
 // FanOut is a [Spawn] of one child for each element, and its [Join]. So the compiler checks the types of arguments and results.
 // Earlier spawns must be joined first. Give the children options with [ResultTask.Using].
 func (t ResultTask[A, R]) FanOut(ctx context.Context, job *Job, name string, args []A, options ...FlowOption) ([]R, error) {
-	err := job.logged(ctx, "spawn", name, func(e *entry) error {
-		if job.flow.unjoined {
+	err := job.logged(ctx, callID{"spawn", name}, func(e *entry) error {
+		if job.flow.unjoined.spans != nil {
 			return job.mistake("earlier spawns must be joined before the fan-out %q", name)
 		}
-		return job.decide(job.spawn(ctx, e, t.Each(args), optionsOf(options)))
+		return job.spawn(ctx, e, t.Each(args), optionsOf(options))
 	})
 	if err != nil {
 		return nil, err
@@ -228,12 +290,12 @@ func (t ResultTask[A, R]) FanOut(ctx context.Context, job *Job, name string, arg
 	return Join[R](ctx, job, options...)
 }
 
-// Fold is a [Spawn] and its [Join] for more results than fit into memory. It saves one value in their place.
+// Fold is a [Spawn] and its [Join] for more results than fit into memory. It saves one value in their place: up to 60 KiB as JSON.
 // The function gets each result once, by arrival. Earlier spawns must be joined first.
 func Fold[T, R any](ctx context.Context, job *Job, name string, children iter.Seq[NewJob], initial T, function func(T, R) T, options ...FlowOption) (total T, err error) {
 	f, o := &job.flow, optionsOf(options)
-	fold := func(e *entry) (err error) {
-		if f.unjoined || o.noResults {
+	err = job.logged(ctx, callID{"fold", name}, func(e *entry) (err error) {
+		if f.unjoined.spans != nil || o.noResults {
 			return job.mistake("fold %q needs results, and earlier spawns must be joined first", name)
 		}
 		if e.Value == nil {
@@ -255,8 +317,8 @@ func Fold[T, R any](ctx context.Context, job *Job, name string, children iter.Se
 		}
 		var counts api.Children
 		sent := e.Sent
-		if total, err = readValue[T](ctx, job, e); err == nil && e.Failed == nil {
-			counts, err = readResults(ctx, job, e, e, sent, savePage, func(_ int, result R) { total = function(total, result) })
+		if total, err = readValue[T](job, e); err == nil && e.Failed == nil {
+			counts, err = readResults(ctx, job, e, e, cover{spans: []span{{first: f.label, count: sent}}, labels: sent}, savePage, func(_ int, result R) { total = function(total, result) })
 		}
 		if err == nil {
 			err = job.spawn(ctx, e, children, o)
@@ -270,17 +332,16 @@ func Fold[T, R any](ctx context.Context, job *Job, name string, children iter.Se
 			err = job.judgeAndSave(ctx, e, counts, e.Sent, join)
 		}
 		if err == nil {
-			f.pass(e)
-			total, err = readValue[T](ctx, job, e)
+			f.pass(e, nil)
+			total, err = readValue[T](job, e)
 		}
 		return err
-	}
-	err = job.logged(ctx, "fold", name, func(e *entry) error { return job.decide(fold(e)) })
+	})
 	return total, err
 }
 
 // FailedChildren returns how many children of the latest [Join], [Fold] or batch have failed.
-func (j *Job) FailedChildren() int { return j.flow.joined.failures() }
+func (j *Job) FailedChildren() int { return j.flow.failures }
 
 // SkippedChildren returns how many children of the latest [Join], [Fold] or batch were skipped for their keys.
 func (j *Job) SkippedChildren() int { return j.flow.skipped }
@@ -289,36 +350,36 @@ func (j *Job) SkippedChildren() int { return j.flow.skipped }
 func (j *Job) MissingResults() []int { return slices.Clone(j.flow.missing) }
 
 // pass makes this the latest join or fold.
-func (f *flow) pass(e *entry) {
-	f.skipped, f.missing = f.newlySkipped(e), nil
-	f.joined, f.firstLabel, f.unjoined = *e, f.label, false
-}
-
-// newlySkipped counts since the previous join. An entry of 0.5.0 has its skipped children only among the bad ones.
-func (f *flow) newlySkipped(e *entry) int {
-	return max(value(e.Skipped)-*cmp.Or(f.joined.Skipped, &f.joined.Bad), 0)
+func (f *family) pass(e *entry, missing []int) {
+	f.failures, f.missing = e.failures()+f.unjoined.failed-f.unjoined.excused, missing
+	// An entry of 0.5.0 has its skipped children only among the bad ones.
+	f.skipped = max(value(e.Skipped)-*cmp.Or(f.joined.Skipped, &f.joined.Bad), 0)
+	f.joined, f.unjoined = *e, cover{}
 }
 
 func badOf(counts api.Children) int { return int(counts.Dead + counts.Removed + counts.Skipped) }
 
-// reopen forgets the verdict of a join or fold whose failed children were retried, unless more than steps has built on it.
-func (j *Job) reopen(e *entry) {
+// reopened returns the entry at the cursor. It takes back the verdict of a join or fold whose failed children were retried,
+// unless more than steps has built on it.
+func (j *Job) reopened(e entry) entry {
 	f, counts := &j.flow, j.saver.counts()
-	if e.failures() == 0 || (counts.Live == 0 && badOf(counts) >= e.Bad) {
-		return
+	buildsOn := func(later entry) bool { return !slices.Contains([]string{"step", "send", "added"}, later.Call) }
+	if e.failures() == 0 || (counts.Live == 0 && badOf(counts) >= e.Bad) || slices.ContainsFunc(f.log[f.cursor+1:], buildsOn) {
+		return e
 	}
-	if later := f.Log[f.cursor+1:]; !slices.ContainsFunc(later, func(e entry) bool { return e.Call != "step" }) {
-		e.Failed, e.Excused, f.Kept = nil, 0, slices.Concat(f.Kept, later)
-		f.Log = append(f.Log[:f.cursor], *e)
+	f.takeBack(f.cursor)
+	if e.Failed, e.Excused = nil, 0; e.Call == "fold" {
+		f.add(e)
 	}
+	return e
 }
 
-// readResults passes the results of the unjoined labels to take, and advances Through and Got of reading.
+// readResults passes the results that c covers to take, and advances Through and Got of reading.
 // A sibling has the index -1. If saved was judged in an earlier run, it stops where that run did.
-func readResults[R any](ctx context.Context, job *Job, reading, saved *entry, labels int, afterPage func() error, take func(int, R)) (api.Children, error) {
+func readResults[R any](ctx context.Context, job *Job, reading, saved *entry, c cover, afterPage func() error, take func(int, R)) (api.Children, error) {
 	for {
 		after := reading.Through
-		if labels == 0 {
+		if c.labels == 0 {
 			after = afterAll
 		}
 		page, err := job.listResults(ctx, after, nil)
@@ -333,14 +394,13 @@ func readResults[R any](ctx context.Context, job *Job, reading, saved *entry, la
 			if reading.Through = row.Number; len(row.Body) == 0 {
 				reading.Lost++
 			}
-			result, index, ok := parseResult(row.Body, job.flow.firstLabel, labels)
+			result, index, ok := parseResult(row.Body, c.spans)
 			if !ok {
 				continue
 			}
 			var typed R
 			if err := job.unmarshal(result.Value, &typed); err != nil {
-				// Other code can have written the result, whichever wrote the checkpoint.
-				return counts, job.differs(ctx, "the result of child %s does not fit: %w", result.Child, err)
+				return counts, misfit("the result of child %s does not fit: %w", result.Child, err)
 			}
 			take(index, typed)
 			reading.Got += 1 - result.Siblings
@@ -369,8 +429,7 @@ func (j *Job) listResults(ctx context.Context, after uint64, join *api.Join) (pa
 	})
 	switch {
 	case denial != nil:
-		delay, _ := j.nextOffer()
-		return nil, forOtherCode(j.worker.spread(delay), denial)
+		return nil, misfit("%w", denial)
 	case err != nil:
 		return nil, j.failed("list the results of its children", err)
 	}
@@ -379,14 +438,15 @@ func (j *Job) listResults(ctx context.Context, after uint64, join *api.Join) (pa
 }
 
 // parseResult refuses a result that is malformed, or whose child belongs to another join.
-func parseResult(body []byte, firstLabel, labels int) (result childResult, index int, ok bool) {
+func parseResult(body []byte, spans []span) (result childResult, index int, ok bool) {
 	ok = json.Unmarshal(body, &result) == nil && result.Value != nil && 0 <= result.Siblings && result.Siblings <= maxItems
 	text, isSibling := strings.CutSuffix(result.Child, "+")
 	label, err := strconv.Atoi(text)
-	if index = label - firstLabel; isSibling {
-		index = -1
+	at := slices.IndexFunc(spans, func(s span) bool { return s.first <= label && label < s.first+s.count })
+	if index = -1; at >= 0 && !isSibling {
+		index = spans[at].position + label - spans[at].first
 	}
-	return result, index, ok && err == nil && firstLabel <= label && label < firstLabel+labels
+	return result, index, ok && err == nil && at >= 0
 }
 
 // judgeAndSave saves nothing if the join fails, so that a retry judges again.

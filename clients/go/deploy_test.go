@@ -25,14 +25,6 @@ func (s *site) rewrite(pattern, replacement string) {
 	must(s.client.API.Save(s.ctx, api.SaveRequest{Lease: job.Lease, Version: job.Saved.Version + 1, Checkpoint: &changed, Wait: new(uint64(1000))}))
 }
 
-// asOtherCode makes each checkpoint look like that of another program.
-func asOtherCode(request any) error {
-	if r, ok := request.(*api.SaveRequest); ok && r.Checkpoint != nil {
-		*r.Checkpoint = regexp.MustCompile(`"code":"\w+"`).ReplaceAll(*r.Checkpoint, []byte(`"code":"other"`))
-	}
-	return nil
-}
-
 func TestDeployThatChangesOnlyTheFormOfAnInputLetsItsFlowsGoOn(t *testing.T) {
 	const first = `{"to": {"name": "ada", "age": 0}, "tags": ["a", "b"], "old": 1}`
 	for name, c := range map[string]struct{ later, drop, wanted string }{
@@ -57,46 +49,40 @@ func TestDeployThatChangesOnlyTheFormOfAnInputLetsItsFlowsGoOn(t *testing.T) {
 			if s.drain(); c.wanted == "" {
 				s.isOffered(id, "has passed")
 			} else {
-				s.isDead(id, c.wanted)
+				s.isOffered(id, c.wanted)
 			}
 		})
 	}
 }
 
-func TestDeployLeavesAJobToOtherCodeForADay(t *testing.T) {
+func TestDeployLeavesAJobToOtherCodeForAsLongAsItTakes(t *testing.T) {
 	s, fake := onFake(t)
 	addsStep := false
 	order := s.task("order", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
 		if addsStep {
-			_, _ = ftqueue.Step(ctx, job, "added", func() (int, error) { return 0, nil })
+			_, _ = ftqueue.Step(ctx, job, "sms", func() (int, error) { return 0, nil })
 		}
 		if _, err := amount.Wait(ctx, job, time.Hour); !errors.Is(err, ftqueue.ErrNoSignal) {
 			return 0, err
 		}
 		return 0, ftqueue.Snooze(time.Minute, "has timed out")
 	})
-	fake.intercept(asOtherCode)
 	id := s.send(order, 0)
 	run := func(isNew bool, after time.Duration) {
 		addsStep = isNew
 		fake.Advance(after)
 		s.drain()
 	}
-	hasMismatch := func() bool { return strings.Contains(string(s.job(id).Saved.Checkpoint), `"mismatch"`) }
 	run(false, 0)
-	run(true, time.Hour)
-	s.isOffered(id, `waits for a worker with other code: code changed: this run has step "added"`)
-	s.equal(hasMismatch(), true)
-	// The note of the mismatch has not made the job wait for another hour.
+	saved := s.job(id).Saved.Version
+	for range 3 {
+		run(true, day)
+		s.isOffered(id, `waits for a worker with other code: step "sms" is new`)
+	}
+	s.has(s.job(id).LastError, `if job.Added("sms")`)
+	s.equal([]any{s.job(id).Saved.Version, strings.Count(s.log.String(), "does not count")}, []any{saved, 1})
 	run(false, time.Minute)
 	s.isOffered(id, "has timed out")
-	s.equal(hasMismatch(), false)
-
-	run(true, time.Minute)
-	fake.Advance(time.Minute)
-	s.rewrite(`"mismatch":\d+`, fmt.Sprint(`"mismatch":`, time.Now().Add(-24*time.Hour).Unix()))
-	s.drain()
-	s.isDead(id, "code changed")
 }
 
 func TestAParentWaitsForCodeThatCanReadItsChildsResult(t *testing.T) {
@@ -166,67 +152,60 @@ func TestStepsResetTheAttemptsAndAShutdownLeavesBeforeTheNextOne(t *testing.T) {
 	})
 }
 
-func TestAStepThatAShutdownPreventsDoesNotReturn(t *testing.T) {
+func TestAStepThatAShutdownPreventsReturnsAnErrorThatIsNoOutcome(t *testing.T) {
 	t.Parallel()
-	for name, call := range map[string]func(ctx context.Context, step func()){
-		"directly": func(_ context.Context, step func()) { step() },
-		"in a group": func(_ context.Context, step func()) {
-			var group sync.WaitGroup
-			group.Go(step)
-			group.Wait()
+	for name, call := range map[string]func(step func() error) error{
+		"directly": func(step func() error) error { return step() },
+		"in a goroutine": func(step func() error) error {
+			done := make(chan error)
+			go func() { done <- step() }()
+			return <-done
 		},
-		"in a goroutine": func(ctx context.Context, step func()) { go step(); <-ctx.Done() },
 	} {
-		for _, hasMiddleware := range []bool{false, true} {
-			t.Run(fmt.Sprint(name, hasMiddleware), func(t *testing.T) {
-				t.Parallel()
-				inBubble(t, func(s *site, _ *proxy) {
-					var seen, cause error
-					if hasMiddleware {
-						s.configure(ftqueue.WorkerConfig{Middleware: []ftqueue.Middleware{func(ctx context.Context, _ *ftqueue.Job, next func(context.Context) error) error {
-							seen = next(ctx)
-							return seen
-						}}})
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			inBubble(t, func(s *site, _ *proxy) {
+				var seen error
+				s.configure(ftqueue.WorkerConfig{Middleware: []ftqueue.Middleware{func(ctx context.Context, _ *ftqueue.Job, next func(context.Context) error) error {
+					seen = next(ctx)
+					return seen
+				}}})
+				running, stop := context.WithCancel(s.ctx)
+				defer stop()
+				var b books
+				var stock sync.Mutex
+				ship := func(ctx context.Context, job *ftqueue.Job) (err error) {
+					defer func() {
+						if err == nil {
+							b.note("commit")
+						}
+					}()
+					stock.Lock()
+					err = b.step(ctx, job, "ship", nil)
+					stock.Unlock()
+					return err
+				}
+				id := s.send(s.task("order", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
+					must(ftqueue.Step(ctx, job, "charge", func() (int, error) { stop(); return 0, nil }))
+					if err := call(func() error { return ship(ctx, job) }); err != nil {
+						s.equal([]any{errors.Is(err, ftqueue.ErrStopped), ftqueue.IsFailure(err), ctx.Err()}, []any{true, false, nil})
+						return 0, ftqueue.Reject(b.step(ctx, job, "refund", nil))
 					}
-					running, stop := context.WithCancel(s.ctx)
-					defer stop()
-					id := s.send(s.task("order", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
-						defer func() { cause = context.Cause(ctx) }()
-						must(ftqueue.Step(ctx, job, "charge", func() (int, error) { stop(); return 0, nil }))
-						call(ctx, func() {
-							_, err := ftqueue.Step(ctx, job, "ship", func() (int, error) { return 0, nil })
-							s.Errorf("the step returned %v", err)
-						})
-						return 0, ftqueue.Reject(nil)
-					}), 0)
-					s.is(s.worker.RunUntilEmpty(running), nil)
-					s.equal([]any{s.job(id).State, s.job(id).Attempts, s.job(id).LastError}, []any{api.StateReady, uint32(0), ""})
-					s.equal([]bool{errors.Is(seen, ftqueue.ErrStopped), ftqueue.IsFailure(seen)}, []bool{hasMiddleware, false})
-					// Deferred calls can still use the context.
-					s.equal(errors.Is(cause, ftqueue.ErrStopped), name != "directly")
-					s.equal(regexp.MustCompile("WARN|ERROR").FindString(s.log.String()), "")
-				})
+					return 0, nil
+				}), 0)
+				s.is(s.worker.RunUntilEmpty(running), nil)
+				s.equal([]any{s.job(id).State, s.job(id).Attempts, s.job(id).LastError}, []any{api.StateReady, uint32(0), ""})
+				s.equal([]bool{errors.Is(seen, ftqueue.ErrStopped), ftqueue.IsFailure(seen)}, []bool{true, false})
+				s.equal([]any{b.take(), regexp.MustCompile("WARN|ERROR").FindString(s.log.String())}, []any{[]string(nil), ""})
+				if !stock.TryLock() {
+					s.Fatal("the mutex is still locked")
+				}
+				stock.Unlock()
+				s.drain()
+				s.equal(b.take(), []string{"ship", "commit"})
 			})
-		}
+		})
 	}
-}
-
-func TestAJobLeavesAlthoughItWaitsForTheGoroutineOfItsStep(t *testing.T) {
-	t.Parallel()
-	inBubble(t, func(s *site, _ *proxy) {
-		running, stop := context.WithCancel(s.ctx)
-		defer stop()
-		shipped := make(chan error)
-		defer close(shipped)
-		id := s.send(s.task("order", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
-			must(ftqueue.Step(ctx, job, "charge", func() (int, error) { stop(); return 0, nil }))
-			go func() { shipped <- failure(ftqueue.Step(ctx, job, "ship", func() (int, error) { return 0, nil })) }()
-			s.is(<-shipped, nil)
-			return 0, nil
-		}), 0)
-		s.is(s.worker.RunUntilEmpty(running), nil)
-		s.equal([]any{s.job(id).State, s.job(id).Attempts, s.job(id).LastError}, []any{api.StateReady, uint32(0), ""})
-	})
 }
 
 func TestAShutdownThatEndsASubprocessCostsNoAttempt(t *testing.T) {
@@ -260,7 +239,6 @@ func TestAShutdownThatEndsASubprocessCostsNoAttempt(t *testing.T) {
 
 func TestWaitKeepsItsDeadlineIfTheJobMeetsOtherCode(t *testing.T) {
 	s, fake := onFake(t)
-	fake.intercept(asOtherCode)
 	name, timeout := "amount", time.Hour
 	order := s.task("order", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
 		return ftqueue.NewSignal[int](name).Wait(ctx, job, timeout)

@@ -2,11 +2,10 @@ package ftqueue
 
 import (
 	"bytes"
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 
 	"ftqueue/api"
 )
@@ -30,25 +29,46 @@ type Failure[A any] struct {
 	Args A
 	// ArgsError is set if they do not fit A. Args is then zero, and the Body of the handler's job has them.
 	ArgsError error
+	// The dead job's log, read once: a handler can ask for thousands of steps.
+	steps *savedSteps
+}
+
+type savedSteps struct {
+	entries
+	// The checkpoint that it was read from, and why that has failed.
+	checkpoint *[]byte
+	err        error
+}
+
+// readSteps puts all steps into kept.
+func readSteps(archive []byte, checkpoint *[]byte, err error) *savedSteps {
+	steps := &savedSteps{checkpoint: checkpoint}
+	if steps.err = cmp.Or(err, steps.parse(archive, value(checkpoint))); steps.err == nil {
+		steps.takeBack(0)
+	}
+	return steps
 }
 
 // SavedStep returns the value of the dead job's [Step] with this name, and whether the job has saved that step.
 // A step that is not saved can still have had its effect: it can have failed, or its worker can have died before the save.
-// It fails if the value is no T, or if the checkpoint has another format.
+// It fails if the value is no T, or if the saved steps cannot be read.
 func SavedStep[T, A any](failure Failure[A], name string) (result T, isSaved bool, err error) {
-	var saved checkpoint
-	if encoded := value(failure.Checkpoint); len(encoded) > 0 && (json.Unmarshal(encoded, &saved) != nil || saved.Flow != 1) {
-		return result, false, fmt.Errorf("cannot read the step %q: the checkpoint has another format", name)
+	steps := failure.steps
+	// A test can make a Failure itself.
+	if steps == nil || steps.checkpoint != failure.Checkpoint {
+		steps = readSteps(nil, failure.Checkpoint, nil)
 	}
-	for _, e := range slices.Concat(saved.Log, saved.Kept) {
-		if e.Call == "step" && e.Name == name {
-			if err := unmarshal(e.Value, &result); err != nil {
-				return *new(T), true, fmt.Errorf("the saved value of the step %q does not fit: %w", name, err)
-			}
-			return result, true, nil
-		}
+	if steps.err != nil {
+		return result, false, fmt.Errorf("cannot read the step %q: %w", name, steps.err)
 	}
-	return result, false, nil
+	e, isSaved := steps.kept[callID{"step", name}]
+	if !isSaved {
+		return result, false, nil
+	}
+	if err := unmarshal(e.Value, &result); err != nil {
+		return *new(T), true, fmt.Errorf("the saved value of the step %q does not fit: %w", name, err)
+	}
+	return result, true, nil
 }
 
 // OnFailure gives the worker the task's failure handler. Call it before the worker runs, for each worker that has the task.
@@ -71,7 +91,9 @@ func (t Task[A]) OnFailure(worker *Worker, function func(context.Context, *Job, 
 		if job.Failure == nil {
 			return nil, Reject(errors.New("no job has died: only the cluster can start a failure handler"))
 		}
-		failure := Failure[A]{Failure: *job.Failure}
+		// A handler that reads no step must run also without them.
+		archive, err := job.readArchive(ctx, job.Failure.ArchiveBytes, true)
+		failure := Failure[A]{Failure: *job.Failure, steps: readSteps(archive, job.Failure.Checkpoint, err)}
 		failure.Args, failure.ArgsError = argsOfDead[A](job)
 		return nil, function(ctx, job, failure)
 	}

@@ -47,7 +47,7 @@ func (c *Client) misfit(job NewJob) (task reader, _ error) {
 	}
 	for _, r := range c.readersOf(job) {
 		if body, err := marshal(addressable(job.Args)); err == nil && string(body) != "null" {
-			if err := decodeArgs(body, job.Topic != "", reflect.New(r.args).Interface()); err != nil {
+			if err := decodeArgs(body, job.Topic != "", "", reflect.New(r.args).Interface()); err != nil {
 				return r, err
 			}
 		}

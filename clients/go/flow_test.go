@@ -164,9 +164,9 @@ func TestFlowMistakesAreLoudEvenIfTheirErrorsAreIgnored(t *testing.T) {
 	}
 	nothing := func() (any, error) { return nil, nil }
 	for text, first := range map[string]func(*ftqueue.Job) (any, error){
-		"one at a time":                 func(job *ftqueue.Job) (any, error) { return ftqueue.Step(s.ctx, job, "inner", nothing) },
-		"is not JSON":                   func(*ftqueue.Job) (any, error) { return nothing, nil },
-		"only 64 KiB: make fewer steps": func(*ftqueue.Job) (any, error) { return strings.Repeat("x", 64<<10), nil },
+		"one at a time": func(job *ftqueue.Job) (any, error) { return ftqueue.Step(s.ctx, job, "inner", nothing) },
+		"is not JSON":   func(*ftqueue.Job) (any, error) { return nothing, nil },
+		`step "first" has 1048578 bytes, but can have only 1 MiB`: func(*ftqueue.Job) (any, error) { return strings.Repeat("x", 1<<20), nil },
 		"outside the step": func(job *ftqueue.Job) (any, error) {
 			job.Then(s.ctx, ftqueue.Event("news", nil))
 			return nil, nil

@@ -20,13 +20,14 @@ func futile(format string, args ...any) error {
 	return err
 }
 
-// curePause is long, because each further run repeats the work that no step has saved.
+// curePause is longer than the delay of a misfit, because each further run repeats the work that no step has saved.
 const curePause = 10 * time.Minute
 
 // refusedSend ends a run whose child or follow-up was refused. If a deploy can mend the send, the job waits for that at no cost.
 func refusedSend(err error) error {
 	if errors.Is(err, errFutile) {
-		return forOtherCode(curePause, err)
+		// The cluster reports a stall if an error begins like this.
+		return &ending{error: fmt.Errorf("waits for a worker with other code: %w", err), delay: new(curePause), untried: true}
 	}
 	return refused(err)
 }

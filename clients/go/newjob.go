@@ -143,6 +143,9 @@ func Key(key string) Option { return func(j *NewJob) { j.Key = key } }
 // Replace debounces: the job replaces a waiting one that has the same [Key] and this option.
 func Replace() Option { return func(j *NewJob) { j.Replace = true } }
 
+// MaxDelay bounds a debounce. With [Replace], the job is due at most this long after the first send that it replaces: 1 ms to 366 days.
+func MaxDelay(delay time.Duration) Option { return func(j *NewJob) { j.MaxDelay = &delay } }
+
 // TTL makes the job dead if no worker has it this long after it is due: 1 ms to 366 days.
 func TTL(ttl time.Duration) Option { return func(j *NewJob) { j.TTL = &ttl } }
 

@@ -15,7 +15,7 @@ func unmarshal(encoded []byte, target any) error {
 	if !hasLongNumber(encoded) || !json.Valid(encoded) {
 		return json.Unmarshal(encoded, target)
 	}
-	return decodeExactly(json.NewDecoder(bytes.NewReader(encoded)), target)
+	return decodeExactly(json.NewDecoder(bytes.NewReader(encoded)), encoded, target)
 }
 
 // unmarshal is for a value on which the job's spawns can depend.
@@ -40,7 +40,10 @@ func hasLongNumber(encoded []byte) bool {
 }
 
 // decodeExactly rounds no integer that it stores in an interface.
-func decodeExactly(decoder *json.Decoder, target any) error {
+func decodeExactly(decoder *json.Decoder, encoded []byte, target any) error {
+	if !hasLongNumber(encoded) {
+		return decoder.Decode(target)
+	}
 	decoder.UseNumber()
 	if err := decoder.Decode(target); err != nil {
 		return err

@@ -27,6 +27,8 @@ type ending struct {
 	dead, untried, snooze bool
 	// None of the job's code has run; the job keeps its last error.
 	notBegun, silent bool
+	// If set, the cluster chooses the rest.
+	misfit api.Misfit
 }
 
 func (e *ending) Unwrap() error { return e.error }
@@ -53,8 +55,8 @@ func delayOf(delay time.Duration) *time.Duration {
 // Reject returns an error that makes the job dead at once.
 func Reject(err error) error { return &ending{error: cmp.Or(err, errors.New("rejected")), dead: true} }
 
-// IsFailure tells middleware whether an error costs an attempt. Snoozes and waits do not.
-// Nor does a stop by [Worker.Abort], unless the job has a single attempt.
+// IsFailure tells middleware, or a flow's error branch, whether an error costs an attempt. Snoozes and waits do not, also those for other code or for room.
+// Nor does leaving at a shutdown, or a stop by [Worker.Abort] unless the job has a single attempt.
 func IsFailure(err error) bool {
 	end, _ := errors.AsType[*ending](err)
 	return err != nil && !errors.Is(err, ErrWaiting) && !value(end).untried
@@ -69,37 +71,19 @@ type PanicError struct {
 
 func (e *PanicError) Error() string { return fmt.Sprintf("panic: %v (at %s)", e.Value, e.place) }
 
-// misfit leaves a job that has not begun to another release.
-func (j *Job) misfit(err error) error { return j.leave(err, true) }
-
-// The cluster reports a stall if an error begins with this.
-const otherCode = "waits for a worker with other code: "
-
-// unfit is a misfit for arguments that this code cannot take.
-func (j *Job) unfit(err error) error {
-	if _, waits := j.nextOffer(); waits {
-		err = fmt.Errorf(otherCode+"%w", err)
-	}
-	return j.misfit(err)
+// misfit leaves a job to a worker with other code.
+func misfit(format string, args ...any) error {
+	return &ending{error: fmt.Errorf(format, args...), untried: true, misfit: api.MisfitCode}
 }
 
-// leave offers the job again, which costs no attempt for as long as nextOffer says so.
-func (j *Job) leave(err error, notBegun bool) error {
-	if delay, ok := j.nextOffer(); ok {
-		return &ending{error: err, delay: new(j.worker.spread(delay)), untried: true, notBegun: notBegun}
-	}
-	return err
+// noRoom frees the slot of a job until the cluster may have room.
+func noRoom(format string, args ...any) error {
+	return &ending{error: fmt.Errorf(format, args...), untried: true, misfit: api.MisfitRoom}
 }
 
-// nextOffer returns how soon a job that cannot run yet is tried again, and whether that still costs no attempt.
-func (j *Job) nextOffer() (time.Duration, bool) {
-	delay, isYoung := offerAfter(min(time.Since(j.PushTime), time.Since(j.DueTime)))
-	// A flow can wake at any age, and nothing tells when it did.
-	return delay, isYoung || len(value(j.Saved).Checkpoint) > 0
-}
-
-func offerAfter(age time.Duration) (time.Duration, bool) {
-	return min(max(age/10, time.Second), time.Minute), age < 24*time.Hour
+func isRejection(err error) bool {
+	end, _ := errors.AsType[*ending](err)
+	return value(end).dead
 }
 
 // excused ends a job that could not finish through no fault of its own. That costs no attempt, unless it has only one.
@@ -140,13 +124,18 @@ func (j *Job) judge(err error) api.ReleaseRequest {
 	if release.NotBegun = end.notBegun; end.silent {
 		release.Error = ""
 	}
+	if end.misfit != 0 {
+		release.Untried, release.Misfit = false, end.misfit
+	} else if !end.untried && end.delay == nil {
+		release.Delay = j.handler.backoff(j.attempt())
+	}
 	// The cluster applies the queue's limit, which an operator may have raised meanwhile.
 	if end.dead || (!end.untried && j.reaches(j.handler.maxAttempts)) {
 		release.Dead, release.Delay = true, nil
 	}
 	level, what := slog.LevelWarn, "failed"
 	switch {
-	case end.snooze || end.silent || (end.untried && j.LastError == release.Error):
+	case end.snooze || end.silent || end.misfit == api.MisfitRoom || (end.untried && strings.HasSuffix(j.LastError, release.Error)):
 		level, what = slog.LevelDebug, "runs again later"
 	case end.untried:
 		what = "does not count"

@@ -224,13 +224,3 @@ func (w *Worker) pace(job *Job, err error) {
 		w.rest = time.Now().Add(min(poll<<doublings, w.config.MaxBackoff))
 	}
 }
-
-// spread lengthens the delay of a job that this worker cannot run, if there are many.
-// They keep their places. If a backlog of them returned at once, the worker would never get past it.
-func (w *Worker) spread(delay time.Duration) time.Duration {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	ahead := min(max(time.Until(w.lastReturn), 0)+10*time.Millisecond, 10*time.Minute)
-	w.lastReturn = time.Now().Add(ahead)
-	return max(delay, ahead)
-}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -16,8 +17,8 @@ import (
 const (
 	// How long a job waits for space in its slot if leaving would repeat its work.
 	spacePatience = time.Minute
-	// How long any other job does, and how soon it comes back at the latest.
-	spaceBlip, spaceSnooze = 2 * time.Second, 10 * time.Second
+	// How long any other job does.
+	spaceBlip = 2 * time.Second
 )
 
 // In a job's last error, this tells the next run how much space to get before it repeats a step.
@@ -44,7 +45,7 @@ type saver struct {
 
 // Progress reports how far the job is; total is 0 if unknown. It never blocks. The latest numbers are saved once a second.
 func (j *Job) Progress(done, total int) {
-	if j.isReplaying() {
+	if j.flow.replaying.Load() {
 		return
 	}
 	s := &j.saver
@@ -126,9 +127,9 @@ func (j *Job) flush(ctx context.Context) error {
 
 // save goes on through an outage. If there is no space, it soon frees the slot: other jobs may have to run to make some.
 //
-// While children do not fit, halve takes some out of the request. A late try of any of these
+// If the request's children do not fit, it sends those that do. A late try of any of these
 // requests can be the one that counts, so the run then ends.
-func (j *Job) save(ctx context.Context, request api.SaveRequest, halve func(*api.SaveRequest)) error {
+func (j *Job) save(ctx context.Context, request api.SaveRequest, children ...spawned) error {
 	var refusal *Error
 	s := &j.saver
 	s.sending.Lock()
@@ -142,14 +143,15 @@ func (j *Job) save(ctx context.Context, request api.SaveRequest, halve func(*api
 		isFull := errors.Is(err, ErrFull) && reason(err) != "OVERLOADED"
 		switch {
 		case isFull && isQueued && len(s.pending.Children) > 0:
+			isFirst := refusal == nil
 			refusal, _ = errors.AsType[*Error](err)
-			halve(s.pending)
-			// It is not this parent's turn, so fewer children would be refused too.
-			for refusal.Metadata["setting"] == "flows" && len(s.pending.Children) > 0 {
-				halve(s.pending)
+			if fits, _ := strconv.Atoi(refusal.Metadata["fits"]); isFirst && fits > 0 {
+				j.flow.keepFirst(s.pending, fits, children)
+				continue
 			}
+			s.pending = &api.SaveRequest{Version: s.pending.Version, Progress: s.pending.Progress}
 			// Only a wait needs to know which try has counted. And a first save, even an empty one, takes memory that is scarce.
-			if len(s.pending.Children) == 0 && s.counts().Live == 0 && !isOwnLimit(refusal) {
+			if s.counts().Live == 0 {
 				s.pending = nil
 			}
 		case err == nil && refusal != nil:
@@ -161,9 +163,8 @@ func (j *Job) save(ctx context.Context, request api.SaveRequest, halve func(*api
 		case isFull && patience > 0 && j.worker.pause(ctx, err):
 			patience -= poll
 		case isFull && !j.hasSingleAttempt():
-			size := cmp.Or(len(value(request.Checkpoint)), s.size)
-			delay, _ := j.nextOffer()
-			return Snooze(min(delay, spaceSnooze), fmt.Sprintf("%s%d bytes: %v", noSpace, size, err))
+			size := cmp.Or(len(value(request.Checkpoint))+len(request.Archive), s.size)
+			return noRoom("%s%d bytes: %v", noSpace, size, err)
 		case (j.worker.isOutage(err) || reason(err) == "OVERLOADED") && j.worker.pause(ctx, err):
 		default:
 			return j.failed("save", err)
@@ -171,9 +172,22 @@ func (j *Job) save(ctx context.Context, request api.SaveRequest, halve func(*api
 	}
 }
 
-// isOwnLimit tells a queue's max_items or max_bytes from a lack of space in the cluster.
-func isOwnLimit(refusal *Error) bool {
-	return refusal.Reason == "QUEUE_AT_LIMIT" && refusal.Metadata["setting"] != "flows"
+// keepFirst leaves the request with the first children that fit, and their checkpoint.
+// The cluster counts them queue by queue, but a checkpoint can only note a prefix of the input.
+func (f *flow) keepFirst(request *api.SaveRequest, fits int, children []spawned) {
+	room := map[string]int{}
+	for _, batch := range request.Children {
+		room[batch.Queue], fits = fits, fits-len(batch.Items)
+	}
+	var part bundle
+	for _, child := range children {
+		if room[child.job.Queue]--; room[child.job.Queue] < 0 {
+			break
+		}
+		part.add(child.job, false)
+		f.tail[len(f.tail)-1] = child.entry
+	}
+	request.Children, request.Checkpoint = part.batches, f.encode()
 }
 
 // makeWay frees the worker, which may be the one that must empty the children's queue.
@@ -181,34 +195,7 @@ func (j *Job) makeWay(refusal *Error, children api.Batch) error {
 	if live := j.saver.counts().Live; live > 0 {
 		return waiting{children: live / 2}
 	}
-	err := fmt.Errorf("no child fits into %q: %w", cmp.Or(refusal.Metadata["queue"], children.Queue, children.Topic), refusal)
-	delay, ok := j.nextOffer()
-	// A backlog of flows can take any time to drain.
-	if !isOwnLimit(refusal) {
-		delay, ok = max(min(delay, spaceSnooze), j.worker.turns.delay(j.flow.since)), true
-	}
-	if ok {
-		return Snooze(delay, err.Error())
-	}
-	return err
-}
-
-// turns keeps refused parents to a fifth of a worker's time. Each run builds its children again,
-// so a backlog of parents that returned every few seconds would keep all children from running.
-type turns struct {
-	mu sync.Mutex
-	// When the latest one left, and when it returns.
-	left, returns time.Time
-}
-
-// delay is the least one for a parent that has achieved nothing since then. Time in which runs overlap counts once.
-func (t *turns) delay(since time.Time) time.Duration {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	now := time.Now()
-	delay := min(max(t.returns.Sub(now), 0)+5*min(now.Sub(since), now.Sub(t.left)), 5*time.Minute)
-	t.left, t.returns = now, now.Add(delay)
-	return delay
+	return noRoom("no child fits into %q: %v", cmp.Or(refusal.Metadata["queue"], children.Queue, children.Topic), refusal)
 }
 
 // makeSpace gets the space that an earlier run lacked, so that a step does not run again until its value fits.
@@ -219,17 +206,17 @@ func (j *Job) makeSpace(ctx context.Context) error {
 		return nil
 	}
 	f.hasMadeSpace = true
-	encoded := f.encode()
+	encoded := *f.encode()
 	padding := bytes.Repeat([]byte(" "), max(min(max(size, 0), maxSaved)-len(encoded), 0))
-	return j.save(ctx, api.SaveRequest{Checkpoint: new(append(encoded, padding...))}, nil)
+	return j.save(ctx, api.SaveRequest{Checkpoint: new(append(encoded, padding...))})
 }
 
 // beginWait ends the lease of a job whose function has returned.
 func (j *Job) beginWait(ctx context.Context, wait waiting) error {
 	if wait.signal == nil {
-		return j.save(ctx, api.SaveRequest{Wait: &wait.children}, nil)
+		return j.save(ctx, api.SaveRequest{Wait: &wait.children})
 	}
-	return j.save(ctx, api.SaveRequest{WaitFor: wait.signal}, nil)
+	return j.save(ctx, api.SaveRequest{WaitFor: wait.signal})
 }
 
 // failed is the error of a flow's call that the cluster refused.

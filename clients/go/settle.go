@@ -27,7 +27,7 @@ func (w *Worker) settle(ctx context.Context, job *Job, err error) {
 		}
 		// Such a follow-up can be the very request for the signal.
 		if name := value(wait.signal).Name; name != "" && job.hasFollowUps() {
-			job.log(slog.LevelWarn, "waits, and sends its follow-ups only when it is done: to send a job now, use Spawn", "signal", name)
+			job.log(slog.LevelWarn, "waits, and sends its follow-ups only when it is done: to send a job now, use Job.Send", "signal", name)
 		}
 		// This refusal means that a dead child was retried after the last join.
 		if waits || reason(err) == "CHILDREN_LIVE" {
@@ -46,7 +46,7 @@ func (w *Worker) settle(ctx context.Context, job *Job, err error) {
 		release := job.judge(err)
 		w.awaitLastReceive()
 		w.release(release)
-		if !release.Untried {
+		if IsFailure(err) {
 			w.tracebacks.add(job.Queue, job.Lease, tracebackOf(err, job.handler.place))
 		}
 	}

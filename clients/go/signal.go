@@ -31,6 +31,9 @@ type Signal[T any] struct{ name string }
 // NewSignal defines a signal. Its name can have 1 to 100 bytes.
 func NewSignal[T any](name string) Signal[T] { return Signal[T]{name} }
 
+// Name returns the signal's name.
+func (s Signal[T]) Name() string { return s.name }
+
 // Send gives a value to one job, and reports whether that has ended its wait. Otherwise the job keeps it for a later wait.
 // The value can have 16 KiB as JSON. The only option is [IdempotencyKey].
 // By key, it goes to the oldest live job. A job that has failed takes it too, and keeps it for a retry that resumes.
@@ -62,23 +65,73 @@ func (s Signal[T]) Send(ctx context.Context, client *Client, job JobRef, value T
 // The timeout is up to 366 days, or [NoTimeout]. A value that is no T waits up to an hour for a worker with other code,
 // and the job's last error says why. Then it is dropped. So is a signal without a value, unless T can be nil or is an empty struct.
 func (s Signal[T]) Wait(ctx context.Context, job *Job, timeout time.Duration) (result T, err error) {
-	if s.name == "" {
-		return result, job.mistake("a signal needs a name")
+	_, got, err := job.waitFor(ctx, "wait", timeout, []AnySignal{s})
+	// This also gives the nil of an interface type.
+	result, _ = got.(T)
+	return result, err
+}
+
+// AnySignal is a [Signal] of any type.
+type AnySignal interface {
+	Name() string
+	decode(job *Job, encoded []byte) (any, error)
+}
+
+// WaitForAny is [Signal.Wait] for the first of 1 to 8 signals. It returns that signal's name, and its value, which has that signal's type.
+// The others stay for later waits. A job knows this call by its first signal, so a deploy must keep that one first.
+func WaitForAny(ctx context.Context, job *Job, timeout time.Duration, signals ...AnySignal) (name string, value any, err error) {
+	return job.waitFor(ctx, "any", timeout, signals)
+}
+
+// chosen is the value of the entry of WaitForAny.
+type chosen struct {
+	Signal string          `json:"signal"`
+	Value  json.RawMessage `json:"value"`
+}
+
+func (j *Job) waitFor(ctx context.Context, call string, timeout time.Duration, signals []AnySignal) (name string, result any, err error) {
+	var names []string
+	for _, signal := range signals {
+		names = append(names, signal.Name())
 	}
-	var timedOut bool
-	err = job.logged(ctx, "wait", s.name, func(e *entry) error {
-		if err := job.await(ctx, e, timeout, fitsInto[T]); err != nil {
+	if len(names) == 0 || len(names) > 8 || slices.Contains(names, "") {
+		return "", nil, j.mistake("a wait needs 1 to 8 signals, each with a name")
+	}
+	wait := api.SignalWait{Name: names[0], OtherNames: names[1:]}
+	if timeout != NoTimeout {
+		wait.Timeout = &timeout
+	}
+	read := func(name string, encoded []byte) (any, error) {
+		if at := slices.Index(names, name); at >= 0 {
+			return signals[at].decode(j, encoded)
+		}
+		return nil, fmt.Errorf("it has read the signal %q, which it no longer waits for", name)
+	}
+	err = j.logged(ctx, callID{call, names[0]}, func(e *entry) (err error) {
+		if err = j.await(ctx, e, wait, read); err != nil {
 			return err
 		}
-		if timedOut, job.flow.sender = e.TimedOut, e.Sender; !timedOut {
-			result, err = readValue[T](ctx, job, e)
+		if j.flow.sender = e.Sender; e.TimedOut {
+			return nil
 		}
-		return err
+		got := chosen{e.Name, e.Value}
+		if call == "any" {
+			// The decoder would write into the entry's own bytes.
+			got.Value = nil
+			err = json.Unmarshal(e.Value, &got)
+		}
+		if err == nil {
+			result, err = read(got.Signal, got.Value)
+		}
+		if name = got.Signal; err != nil {
+			return misfit("the saved value of %v does not fit: %w", e.callID, err)
+		}
+		return nil
 	})
-	if timedOut {
-		return result, Reject(tooLate(s.name))
+	if err == nil && name != "" {
+		return name, result, nil
 	}
-	return result, err
+	return "", nil, cmp.Or(err, Reject(tooLate(names[0])))
 }
 
 func tooLate(name string) error { return fmt.Errorf("%w: %q", ErrNoSignal, name) }
@@ -89,80 +142,80 @@ func (j *Job) hasDiedOf(wait entry) bool {
 		strings.Contains(j.LastError, tooLate(wait.Name).Error()) && !strings.Contains(j.LastError, joinFailed)
 }
 
-// fitsInto is stricter than JSON, which reads null as any zero value. A missing answer must not pass for "false".
-func fitsInto[T any](encoded []byte) error {
+// decode is stricter than JSON, which reads null as any zero value. A missing answer must not pass for "false".
+func (Signal[T]) decode(job *Job, encoded []byte) (any, error) {
+	var result T
 	if t := reflect.TypeFor[T](); string(encoded) == "null" && t.Size() > 0 {
-		if zero, _ := marshal(*new(T)); string(zero) != "null" {
-			return fmt.Errorf("it has no value, but needs one of the type %v", t)
+		if zero, _ := marshal(result); string(zero) != "null" {
+			return nil, fmt.Errorf("it has no value, but needs one of the type %v", t)
 		}
 	}
-	return json.Unmarshal(encoded, new(T))
+	err := job.unmarshal(encoded, &result)
+	return result, err
 }
 
-// SignalSender returns the name of the caller that sent the signal of the latest [Signal.Wait]. It is empty without a callers file.
+// SignalSender returns the name of the caller that sent the signal of the latest wait. It is empty without a callers file.
 func (j *Job) SignalSender() string { return j.flow.sender }
 
 // Sleep returns [ErrWaiting] until the time has passed: up to 366 days. The job takes no slot meanwhile.
 func Sleep(ctx context.Context, job *Job, duration time.Duration) error {
-	return job.logged(ctx, "sleep", "", func(e *entry) error { return job.await(ctx, e, duration, nil) })
+	return job.sleep(ctx, api.SignalWait{Timeout: &duration})
 }
 
-func (e *entry) isOpenWait() bool {
-	return (e.Call == "wait" || e.Call == "sleep") && e.Value == nil && !e.TimedOut
+// SleepUntil is [Sleep] until a time of the cluster's clock: up to 366 days ahead. A past time means now.
+func SleepUntil(ctx context.Context, job *Job, end time.Time) error {
+	if end.Unix() < 1 {
+		end = time.Unix(1, 0)
+	}
+	return job.sleep(ctx, api.SignalWait{EndTime: end})
 }
 
-// hasTimedOut is only for an entry that came with the delivery.
-func (j *Job) hasTimedOut(e entry) bool {
-	wait := value(value(j.Saved).WaitFor)
-	return e.isOpenWait() && wait.Name == e.Name && wait.State == api.WaitStateTimedOut
+func (j *Job) sleep(ctx context.Context, wait api.SignalWait) error {
+	return j.logged(ctx, callID{Call: "sleep"}, func(e *entry) error { return j.await(ctx, e, wait, nil) })
 }
 
-// await gives the entry an outcome, or ends the run.
-func (j *Job) await(ctx context.Context, e *entry, timeout time.Duration, fits func([]byte) error) error {
-	f := &j.flow
-	isNew := f.cursor == len(f.Log)
+// await gives the entry an outcome, or ends the run. read fails for a signal that does not fit.
+func (j *Job) await(ctx context.Context, e *entry, wait api.SignalWait, read func(name string, encoded []byte) (any, error)) error {
+	f, begun := &j.flow, value(j.Saved).WaitFor
+	isNew := f.cursor == len(f.log)
 	switch {
-	case !e.isOpenWait():
+	case e.Value != nil || e.TimedOut:
 		return nil
-	case timeout > longestDelay && (timeout != NoTimeout || e.Name == ""):
-		return j.mistake("%s %q: a job cannot wait for more than 366 days", e.Call, e.Name)
-	case !isNew && j.hasTimedOut(*e):
+	case value(wait.Timeout) > longestDelay:
+		return j.mistake("%v: a job cannot wait for more than 366 days", e.callID)
+	case !isNew && value(begun).Name == e.Name && value(begun).State == api.WaitStateTimedOut:
 		e.TimedOut = true
 		return j.record(ctx, e, api.SaveRequest{FinishedStep: true})
 	}
 	var misfits []unfitSignal
 	for _, signal := range value(j.Saved).Signals {
-		if signal.Name != e.Name || slices.Contains(f.read, signal.Number) {
+		if (signal.Name != e.Name && !slices.Contains(wait.OtherNames, signal.Name)) || slices.Contains(f.read, signal.Number) {
 			continue
 		}
 		encoded := signalValue(signal.Body)
-		err := fits(encoded)
-		if err == nil {
-			f.read = append(f.read, signal.Number)
-			e.Value, e.Sender = encoded, signal.Sender
-			return j.record(ctx, e, api.SaveRequest{FinishedStep: true, ReadSignal: signal.Number})
+		if _, err := read(signal.Name, encoded); err != nil {
+			misfits = append(misfits, unfitSignal{signal, err})
+			continue
 		}
-		misfits = append(misfits, unfitSignal{signal, err})
-	}
-	// The wait must begin first, so that it has a deadline. A misfit then wakes the job at once.
-	if begun := value(j.Saved).WaitFor; !isNew && begun != nil {
-		if err := j.holdOrDrop(ctx, misfits, begun.EndTime); err != nil {
-			return j.decide(err)
+		if e.Call == "any" {
+			encoded, _ = marshal(chosen{signal.Name, encoded})
 		}
+		f.read, e.Value, e.Sender = append(f.read, signal.Number), encoded, signal.Sender
+		return j.record(ctx, e, api.SaveRequest{FinishedStep: true, ReadSignal: signal.Number})
 	}
-	if isNew {
-		if err := j.record(ctx, e, api.SaveRequest{}); err != nil {
-			return err
-		}
-	}
-	wait := api.SignalWait{Name: e.Name}
 	if !e.Until.IsZero() {
-		timeout = min(time.Until(e.Until), longestDelay)
+		wait.Timeout, wait.EndTime = nil, e.Until
+	} else if wait.Timeout != nil {
+		wait.Timeout = new(max(*wait.Timeout, 0))
 	}
-	if timeout != NoTimeout {
-		wait.Timeout = new(max(timeout, 0))
+	var err error
+	// The wait must begin first, so that it has a deadline. A misfit then wakes the job at once.
+	if isNew {
+		err = j.record(ctx, e, api.SaveRequest{})
+	} else if begun != nil {
+		err = j.holdOrDrop(ctx, misfits, begun.EndTime)
 	}
-	return j.decide(waiting{signal: &wait})
+	return cmp.Or[error](err, waiting{signal: &wait})
 }
 
 // signalPatience is how long a signal waits for a worker that can read it.
@@ -176,19 +229,14 @@ type unfitSignal struct {
 // holdOrDrop ends the run if a worker of another deploy can still come for one of these signals.
 func (j *Job) holdOrDrop(ctx context.Context, misfits []unfitSignal, deadline time.Time) (held error) {
 	for _, signal := range misfits {
-		age, left := time.Since(signal.SendTime), signalPatience
-		if !deadline.IsZero() {
-			left = time.Until(deadline)
-		}
-		if age < signalPatience && left > 0 {
-			delay, _ := offerAfter(age)
+		if time.Since(signal.SendTime) < signalPatience && (deadline.IsZero() || time.Until(deadline) > 0) {
 			which := strings.TrimSuffix(fmt.Sprintf("%q from %s", signal.Name, signal.Sender), " from ")
-			held = forOtherCode(min(delay, left), fmt.Errorf("the signal %s does not fit: %w", which, signal.why))
+			held = misfit("the signal %s does not fit: %w", which, signal.why)
 			continue
 		}
 		j.log(slog.LevelWarn, "drops a signal whose value does not fit", "signal", signal.Name, "sender", signal.Sender, "error", signal.why)
 		// Without a checkpoint, the wait keeps its deadline.
-		if err := j.save(ctx, api.SaveRequest{ReadSignal: signal.Number}, nil); err != nil {
+		if err := j.save(ctx, api.SaveRequest{ReadSignal: signal.Number}); err != nil {
 			return err
 		}
 	}

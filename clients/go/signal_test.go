@@ -1,7 +1,6 @@
 package ftqueue_test
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -70,7 +69,6 @@ func TestSignalThatDoesNotFitWaitsForTheCodeOfTheNextDeploy(t *testing.T) {
 		must(text.Send(s.ctx, s.client, order.ByID(id), "partly"))
 		s.drain()
 		s.isOffered(id, `waits for a worker with other code: the signal "amount" does not fit`)
-		s.equal(bytes.Contains(s.job(id).Saved.Checkpoint, []byte("mismatch")), false)
 		isDeployed.Store(true)
 		s.retryNow(id)
 		s.drain()
@@ -152,4 +150,95 @@ func TestRetryAfterATimeoutWaitsAgainAndASignalWithoutAValueIsNoAnswer(t *testin
 		s.equal(must(order.Result(s.ctx, s.client, id)), 7)
 		s.has(s.log.String(), "follow-ups only when it is done")
 	})
+}
+
+func TestWaitForAnyGivesEachValueTheTypeOfItsSignal(t *testing.T) {
+	s, fake := onFake(t)
+	cancelled := ftqueue.NewSignal[string]("cancelled")
+	signals := []ftqueue.AnySignal{amount, cancelled}
+	var got []any
+	order := s.task("order", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
+		for got = nil; ; {
+			name, value, err := ftqueue.WaitForAny(ctx, job, day, signals...)
+			if err != nil {
+				return 0, err
+			}
+			got = append(got, name, value)
+		}
+	})
+	id := s.send(order, 0)
+	must(cancelled.Send(s.ctx, s.client, order.ByID(id), "too dear"))
+	s.drain()
+	s.equal(must(amount.Send(s.ctx, s.client, order.ByID(id), 7)), true)
+	s.drain()
+	s.equal(got, []any{"cancelled", "too dear", "amount", 7})
+
+	signals = signals[:1]
+	fake.Advance(day)
+	s.drain()
+	s.isOffered(id, `it has read the signal "cancelled"`)
+	signals = signals[:2]
+	fake.Advance(time.Minute)
+	s.isDeadAfterwards(id, "timed out")
+	signals = nil
+	s.isDeadAfterwards(s.send(order, 0), "1 to 8 signals")
+}
+
+func TestSleepUntilFollowsTheClockOfAFake(t *testing.T) {
+	s, fake := onFake(t)
+	end := time.Now().Add(400 * day)
+	fake.Advance(390 * day)
+	trial := s.task("trial", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
+		return 0, errors.Join(ftqueue.SleepUntil(ctx, job, time.Time{}), ftqueue.SleepUntil(ctx, job, end))
+	})
+	s.send(trial, 0)
+	fake.RunFor(s.worker, 10*day-time.Hour)
+	s.equal(len(fake.Jobs(s.queue)), 1)
+	fake.RunFor(s.worker, 2*time.Hour)
+	s.equal(len(fake.Jobs(s.queue)), 0)
+	end = end.Add(400 * day)
+	s.isDeadAfterwards(s.send(trial, 0), "366")
+}
+
+func TestADeadlineAroundAWaitIsRefusedUnlessTheWaitEndsFirst(t *testing.T) {
+	s, _ := onFake(t)
+	// Neither this deadline nor the time limit is the function's.
+	s.configure(ftqueue.WorkerConfig{TimeLimit: 3 * time.Hour, Middleware: []ftqueue.Middleware{func(ctx context.Context, _ *ftqueue.Job, next func(context.Context) error) error {
+		ctx, cancel := context.WithTimeout(ctx, 2*time.Hour)
+		defer cancel()
+		return next(ctx)
+	}}})
+	child := ftqueue.NewResultTask[number, int]("child", ftqueue.Queue("elsewhere"))
+	for name, c := range map[string]struct {
+		call      func(context.Context, *ftqueue.Job) error
+		isRefused bool
+	}{
+		"for ever": {func(ctx context.Context, job *ftqueue.Job) error {
+			return failure(amount.Wait(ctx, job, ftqueue.NoTimeout))
+		}, true},
+		"longer": {func(ctx context.Context, job *ftqueue.Job) error { return ftqueue.Sleep(ctx, job, day) }, true},
+		"later": {func(ctx context.Context, job *ftqueue.Job) error {
+			return ftqueue.SleepUntil(ctx, job, time.Now().Add(day))
+		}, true},
+		"join": {func(ctx context.Context, job *ftqueue.Job) error {
+			return failure(child.FanOut(ctx, job, "all", numbers(1)))
+		}, true},
+		"as long": {func(ctx context.Context, job *ftqueue.Job) error { return failure(amount.Wait(ctx, job, time.Hour)) }, false},
+		"shorter": {func(ctx context.Context, job *ftqueue.Job) error { return ftqueue.Sleep(ctx, job, time.Minute) }, false},
+	} {
+		task := s.task(name, func(ctx context.Context, job *ftqueue.Job, hasTimeout int) (int, error) {
+			if hasTimeout == 1 {
+				var cancel context.CancelFunc
+				ctx, cancel = context.WithTimeout(ctx, time.Hour)
+				defer cancel()
+			}
+			return 0, c.call(ctx, job)
+		})
+		plain, timed := s.send(task, 0), s.send(task, 1)
+		s.drain()
+		s.equal([]any{name, s.job(plain).LastError, s.job(timed).LastError != ""}, []any{name, "", c.isRefused})
+		if c.isRefused {
+			s.isOffered(timed, "the deadline of its context cannot hold")
+		}
+	}
 }

@@ -2,8 +2,8 @@ package ftqueue_test
 
 import (
 	"context"
+	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -19,7 +19,7 @@ func TestFullMemoryMakesAParentLeaveItsSlotAndSaveNothing(t *testing.T) {
 	room := 0
 	fake.intercept(func(request any) error {
 		if r, ok := request.(*api.SaveRequest); ok && len(r.Children) > 0 && len(r.Children[0].Items) > room {
-			return itemsFull
+			return &ftqueue.Error{Code: itemsFull.Code, Reason: itemsFull.Reason, Metadata: map[string]string{"fits": strconv.Itoa(room)}}
 		}
 		return nil
 	})
@@ -37,39 +37,46 @@ func TestFullMemoryMakesAParentLeaveItsSlotAndSaveNothing(t *testing.T) {
 	s.equal(must(parent.Result(s.ctx, s.client, id)), 285)
 }
 
-func TestRefusedParentsTakeAFifthOfTheWorkersTimeAndReturnWithinFiveMinutes(t *testing.T) {
-	t.Parallel()
-	// Runs that overlap count once.
-	for concurrency, want := range map[int][]float64{1: {100, 179, 258, 300}, 4: {100, 100, 100, 100}} {
-		bubble(t, func(t *testing.T) {
-			var mu sync.Mutex
-			var delays []float64
-			fake := &proxy{ftqueuetest.New(t), func(request any) error {
-				if r, ok := request.(*api.ReleaseRequest); ok && r.Snooze {
-					mu.Lock()
-					defer mu.Unlock()
-					delays = append(delays, r.Delay.Round(time.Second).Seconds())
-				}
-				if r, ok := request.(*api.SaveRequest); ok && len(r.Children) > 0 {
-					return itemsFull
-				}
-				return nil
-			}}
-			s := &site{T: t, ctx: t.Context(), client: must(ftqueue.NewClient(ftqueue.Config{Caller: fake})), queue: "flows"}
-			s.configure(ftqueue.WorkerConfig{Concurrency: concurrency})
-			child := s.task("square", square)
-			parent := s.task("parent", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
-				must(ftqueue.Step(ctx, job, "useful", func() (int, error) { time.Sleep(time.Second); return 0, nil }))
-				time.Sleep(20 * time.Second)
-				return 0, ftqueue.Spawn(ctx, job, "all", child.Each(numbers(1)))
-			})
-			for range want {
-				s.send(parent, 0)
+func TestAParentSendsWhatFitsInOneMoreRequestAlsoToSeveralQueues(t *testing.T) {
+	s, fake := onFake(t)
+	narrow := s.queue + ".narrow"
+	must(s.client.API.SetQueue(s.ctx, api.SetQueueRequest{Queue: narrow, Policy: &api.Policy{MaxItems: new(uint64(2))}}))
+	var sizes []int
+	fake.intercept(func(request any) error {
+		if r, ok := request.(*api.SaveRequest); ok && len(r.Children) == 2 {
+			sizes = append(sizes, len(r.Children[0].Items)+len(r.Children[1].Items))
+		}
+		return nil
+	})
+	wide, slow := s.task("wide", square), s.task("slow", square, ftqueue.Queue(narrow))
+	parent := s.task("parent", func(ctx context.Context, job *ftqueue.Job, count int) (int, error) {
+		return ftqueue.Fold(ctx, job, "sum", func(yield func(ftqueue.NewJob) bool) {
+			for n := 0; n < count && yield(wide.With(number{n})) && yield(slow.With(number{n})); n++ {
 			}
-			s.drain()
-			s.equal(delays, want)
-		})
-	}
+		}, 0, func(sum, n int) int { return sum + n })
+	}, keep)
+	id := s.send(parent, 10)
+	fake.RunFor(s.worker, 10*time.Minute)
+	s.equal([]any{must(parent.Result(s.ctx, s.client, id)), sizes[:2]}, []any{2 * 285, []int{20, 5}})
+}
+
+func TestASendWaitsForRoomAndHappensOnce(t *testing.T) {
+	s, fake := onFake(t)
+	mail := ftqueue.NewResultTask[number, int]("mail", ftqueue.Queue("mail"))
+	must(s.client.API.SetQueue(s.ctx, api.SetQueueRequest{Queue: "mail", Policy: &api.Policy{MaxItems: new(uint64(1))}}))
+	first := s.send(mail, 1)
+	id := s.send(s.task("order", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
+		_ = job.Send(ctx, "confirm", mail.With(number{2}))
+		return amount.Wait(ctx, job, day)
+	}, ftqueue.MaxAttempts(1)), 0)
+	s.drain()
+	s.isOffered(id, `no child fits into "mail"`)
+	must(s.client.API.RemoveItems(s.ctx, api.RemoveItemsRequest{Queue: "mail", IDs: []uint64{first}}))
+	fake.Advance(time.Minute)
+	s.drain()
+	must(amount.Send(s.ctx, s.client, ftqueue.JobRef{Queue: s.queue, ID: id}, 1))
+	fake.Run(s.worker)
+	s.equal([]any{ftqueuetest.Sent(fake.Fake, mail), len(fake.Jobs(s.queue))}, []any{[]number{{1}, {2}}, 0})
 }
 
 func TestFullMemoryDoesNotRepeatAStepUntilItsValueFits(t *testing.T) {

@@ -1,11 +1,8 @@
 package ftqueue
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"iter"
 	"reflect"
@@ -22,11 +19,12 @@ type Task[A any] struct{ spec spec }
 type ResultTask[A, R any] struct{ Task[A] }
 
 type spec struct {
-	defaults              NewJob
-	timeLimit, keepResult time.Duration
-	maxAttempts           uint32
-	topics, batchQueues   []string
-	undoes                *bool
+	defaults                  NewJob
+	timeLimit, keepResult     time.Duration
+	retryDelay, maxRetryDelay time.Duration
+	maxAttempts               uint32
+	topics, batchQueues       []string
+	undoes                    *bool
 }
 
 // A TaskOption is a setting of a task. Each [Option] is one too.
@@ -45,6 +43,34 @@ func TimeLimit(limit time.Duration) TaskOption {
 // MaxAttempts makes a job dead after this many attempts. A limit that somebody has set on the queue applies too, but its default of 20 does not.
 func MaxAttempts(attempts uint32) TaskOption {
 	return taskOption(func(s *spec) { s.maxAttempts = attempts })
+}
+
+// RetryDelay is the delay after a job's first failed attempt: 1 s to 12 h, or else it panics. It doubles with each further one.
+// With it or [MaxRetryDelay], the task ignores its queue's delays and jitter, except after a crash. The default is then 1 s.
+func RetryDelay(delay time.Duration) TaskOption {
+	return taskOption(func(s *spec) { s.retryDelay = checkedDelay(delay) })
+}
+
+// MaxRetryDelay is where the doubling of [RetryDelay] stops: 1 s to 12 h, or else it panics. The default is 10 min.
+func MaxRetryDelay(delay time.Duration) TaskOption {
+	return taskOption(func(s *spec) { s.maxRetryDelay = checkedDelay(delay) })
+}
+
+func checkedDelay(delay time.Duration) time.Duration {
+	if delay < time.Second || delay > 12*time.Hour {
+		panic(fmt.Sprintf("ftqueue: a retry delay must be 1 s to 12 h, not %v: for a longer one, return Retry", delay))
+	}
+	return delay
+}
+
+// backoff is nil if the queue chooses the delay after this attempt.
+func (s *spec) backoff(attempt uint32) *time.Duration {
+	if s.retryDelay+s.maxRetryDelay == 0 {
+		return nil
+	}
+	// 16 doublings exceed 12 h. As in a queue, a long first delay holds also above the maximum.
+	first := cmp.Or(s.retryDelay, time.Second)
+	return new(max(min(first<<min(attempt-1, 16), cmp.Or(s.maxRetryDelay, 10*time.Minute)), first))
 }
 
 // KeepResult stores each return value for this time: 1 s to 366 days. See [ResultTask.Result].
@@ -82,6 +108,7 @@ func BatchQueues(queues ...string) TaskOption {
 }
 
 // NewTask defines a task. Stored jobs have its name, so keep that stable.
+// Without [Task.Handle], it declares the task of another program: it sends its jobs, and no worker of this one takes them.
 func NewTask[A any](name string, options ...TaskOption) Task[A] {
 	return Task[A]{spec{defaults: NewJob{Task: name, Queue: "default", reader: reader{name: name, args: reflect.TypeFor[A]()}}}}.Using(options...)
 }
@@ -112,14 +139,23 @@ func (t Task[A]) With(args A, options ...Option) NewJob { return t.spec.defaults
 
 // Each returns one job for each element, without sending any.
 func (t Task[A]) Each(args []A, options ...Option) iter.Seq[NewJob] {
-	return func(yield func(NewJob) bool) {
+	return list(func(yield func(NewJob) bool) {
 		job := t.spec.defaults.with(nil, options)
 		for _, job.Args = range args {
 			if !yield(job) {
 				return
 			}
 		}
-	}
+	}).all
+}
+
+// A list is an input that costs nothing to read again. All of its method values have the same code, by which isList knows them.
+type list iter.Seq[NewJob]
+
+func (l list) all(yield func(NewJob) bool) { l(yield) }
+
+func isList(jobs iter.Seq[NewJob]) bool {
+	return reflect.ValueOf(jobs).Pointer() == reflect.ValueOf(list(nil).all).Pointer()
 }
 
 // Send stores a job durably. It returns its id, or 0 if its deduplication key was taken.
@@ -210,30 +246,4 @@ func (s *spec) matches(topic string) bool {
 		prefix, wild := strings.CutSuffix(pattern, "*")
 		return topic == pattern || (wild && strings.HasPrefix(topic, prefix))
 	})
-}
-
-func (j *Job) decode(body []byte, args any) error {
-	if body = bytes.TrimSpace(body); len(body) == 0 {
-		body = []byte("{}")
-	}
-	if body[0] != '{' || !json.Valid(body) {
-		return Reject(errors.New("its body is not a JSON object"))
-	}
-	j.flow.noteNumbers(body)
-	if err := decodeArgs(body, j.Topic != "", args); err != nil {
-		return j.unfit(fmt.Errorf("its arguments do not fit: %w", err))
-	}
-	return nil
-}
-
-func decodeArgs(body []byte, isEvent bool, args any) error {
-	decoder := json.NewDecoder(bytes.NewReader(body))
-	// An argument must not vanish. But a publisher cannot know which fields its subscribers read.
-	if !isEvent {
-		decoder.DisallowUnknownFields()
-	}
-	if hasLongNumber(body) {
-		return decodeExactly(decoder, args)
-	}
-	return decoder.Decode(args)
 }

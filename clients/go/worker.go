@@ -45,7 +45,6 @@ type WorkerConfig struct {
 }
 
 // Middleware calls next once, and returns its error. It gets a panic as a [PanicError]. See also [IsFailure].
-// The job's function runs in another goroutine.
 type Middleware func(ctx context.Context, job *Job, next func(context.Context) error) error
 
 // A Worker runs jobs, renews their leases, and reports how they end. Give it functions with [Task.Handle].
@@ -88,9 +87,6 @@ type Worker struct {
 	// The different jobs that have failed in a row, and until when the worker pauses for that.
 	failing []api.JobID
 	rest    time.Time
-	// When the last job that this worker could not run comes back.
-	lastReturn time.Time
-	turns      turns
 }
 
 // NewWorker returns a worker without tasks.

@@ -103,7 +103,7 @@ func (f *Fake) observe(ctx context.Context, request, response any, err error) {
 			f.leased[item.Lease], leases = api.JobID{Queue: item.Queue, ID: item.ID}, append(leases, item.Lease)
 		}
 	case *api.ReleaseRequest:
-		if leases = request.Leases; request.Error != "" && !request.Snooze {
+		if leases = request.Leases; request.Error != "" && !request.Snooze && request.Misfit != api.MisfitRoom {
 			news, r.hasFailure = failed, true
 		}
 	case *api.AckRequest:

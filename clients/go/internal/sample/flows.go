@@ -107,6 +107,7 @@ func handleFlows() {
 		return args.Plus, nil
 	})
 	task("mistake", mistake)
+	task("play", play)
 }
 
 func parent(ctx context.Context, job *ftqueue.Job, args family) (_ any, err error) {
@@ -127,24 +128,10 @@ func parent(ctx context.Context, job *ftqueue.Job, args family) (_ any, err erro
 	return rounds, nil
 }
 
-// mistake ignores most errors, which must not hide the mistake.
-func mistake(ctx context.Context, job *ftqueue.Job, args struct{ Kind string }) (any, error) {
-	step := func(name string) { _, _ = ftqueue.Step(ctx, job, name, func() (int, error) { return 0, nil }) }
-	n := 0
-	switch {
-	case args.Kind == "twice":
-		step("a")
-		step("a")
-	case args.Kind == "input" && isOpen():
-		n = 1
-	case args.Kind == "code" && isOpen():
-		step("new")
-	case args.Kind == "code":
-		step("old")
-	}
-	_ = ftqueue.Spawn(ctx, job, "parts", numbers("square", "other", n, 1))
-	if _, err := ftqueue.Join[int](ctx, job); args.Kind != "caught" {
-		return nil, err
+// mistake ignores the errors, which must not hide the mistake.
+func mistake(ctx context.Context, job *ftqueue.Job, _ struct{ Kind string }) (any, error) {
+	for range 2 {
+		_, _ = ftqueue.Step(ctx, job, "a", func() (int, error) { return 0, nil })
 	}
 	return nil, nil
 }
