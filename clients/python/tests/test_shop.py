@@ -12,7 +12,7 @@ SHOP = ROOT / "examples" / "shop"
 def test_the_shop(client):
     subprocess.run([sys.executable, "shop.py"], cwd=SHOP, check=True, timeout=TIMEOUT)
     with running("-m", "ftqueue", "shop:app", "--concurrency", "1", cwd=SHOP) as worker:
-        lines = [worker.stdout.readline().strip() for _ in range(27)]
+        lines = [worker.stdout.readline().strip() for _ in range(28)]
         # What the cluster sends at three in the morning.
         [nightly] = client.list_schedules("default")
         client.send(
@@ -27,6 +27,7 @@ def test_the_shop(client):
 
     assert of("mail to ada") == ["thank you for order 7", "your invoice 7.pdf"]
     assert of("invoice") == ["invoice for order 7"]
+    assert of("payment") == ["paid"]
     assert of("webhook") == ["placed", "paid", "shipped"]
     assert [line for line in lines if line.startswith("export")].index("export for small: page 0") <= 1
     assert (nightly.cron, nightly.time_zone) == ("0 3 * * *", "Europe/Berlin")
