@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
 
 import pytest
-from support import Fake, counts, forward, refuse, until
+from support import Fake, Refusal, counts, forward, until
 
 import ftqueue
 from ftqueue import NewItem

@@ -93,7 +93,12 @@ export function freeKey(queue, key) {
 export async function purge({ name: queue }, shown) {
   const states = [undefined, ...STATES];
   /** Only a request without a filter frees the keys of a key window. @param {State | undefined} state */
-  const request = (state) => ({ queue, change: CHANGES.remove.change, filter: state && { states: [stateName(state)] }, withoutLetters: true });
+  const request = (state) => ({
+    queue,
+    change: CHANGES.remove.change,
+    filter: state && { states: [stateName(state)] },
+    withoutLetters: true,
+  });
   const plans = await meanwhile("Counting the jobs", async (progress) => {
     const all = [];
     for (const state of states) all.push(await dryRun(request(state), progress));
@@ -101,7 +106,11 @@ export async function purge({ name: queue }, shown) {
   });
   if (!plans) return;
   const choices = states.map((state, place) =>
-    h("option", { value: state ?? "", selected: state === shown }, `${state ?? "all"} jobs (${count(sum([plans[place]?.dry], "found"))})`),
+    h(
+      "option",
+      { value: state ?? "", selected: state === shown },
+      `${state ?? "all"} jobs (${count(sum([plans[place]?.dry], "found"))})`,
+    ),
   );
   const content = [
     h("label", {}, "Remove", h("select", { name: "state" }, choices)),

@@ -81,7 +81,9 @@ export async function carryOut(done, plans, progress) {
     for (const plan of plans) {
       while (!isDone(plan) && !progress.stopped()) {
         const bar = h("progress", { value: sum(responses(), "found"), max: expected });
-        progress.report(plan.request.ids ? "Working…" : [bar, `${done} ${count(sum(responses(), "changed"))} of ${count(expected)}…`]);
+        progress.report(
+          plan.request.ids ? "Working…" : [bar, `${done} ${count(sum(responses(), "changed"))} of ${count(expected)}…`],
+        );
         plan.last = await call("ChangeJobs", { ...plan.request, pageToken: plan.last?.nextPageToken ?? plan.dry.startToken });
       }
     }

@@ -47,7 +47,9 @@ export function offerChoice(responses, retry) {
   const amount = open.reduce((sum, { count = 0 }) => sum + count, 0);
   const content = [
     open.map((left) => h("p", {}, sentence(staysDead(left)))),
-    MODES.map(([value, label]) => h("label.check", {}, h("input", { type: "radio", name: "mode", value, required: true }), label)),
+    MODES.map(([value, label]) =>
+      h("label.check", {}, h("input", { type: "radio", name: "mode", value, required: true }), label),
+    ),
   ];
   const question = { title: `Resume ${counted(amount, "job")}, or start again?`, content, verb: "Retry", decline: "Leave dead" };
   // The dialog of the first retry closes first.

@@ -23,7 +23,13 @@ function requestOf(queue, reach, filter) {
   const { change, states } = reach === "letters" ? CHANGES.sendBack : CHANGES.retry;
   const source = filter.source ?? (reach === "letters" ? "" : undefined);
   const failedOnly = reach !== "letters" && filter.cause === "failed";
-  return { queue, change, filter: itemFilter({ ...filter, state: undefined, source }, states), failedOnly, withoutLetters: reach !== "all" };
+  return {
+    queue,
+    change,
+    filter: itemFilter({ ...filter, state: undefined, source }, states),
+    failedOnly,
+    withoutLetters: reach !== "all",
+  };
 }
 
 /**

@@ -87,7 +87,13 @@ function stepsOf(checkpoint) {
         (entry) => {
           place = entry.call === "again" ? number(entry.value) : place + 1;
           const name = typeof entry.name === "string" ? entry.name : "";
-          return { place: entry.call === "again" ? 0 : place, call: entry.call, name, outcome: outcomeOf(entry), value: valueText(entry) };
+          return {
+            place: entry.call === "again" ? 0 : place,
+            call: entry.call,
+            name,
+            outcome: outcomeOf(entry),
+            value: valueText(entry),
+          };
         },
       );
   });
@@ -97,7 +103,8 @@ function stepsOf(checkpoint) {
 export function checkpointSection(item) {
   const checkpoint = item.saved?.checkpoint;
   const archived = Number(item.saved?.archiveBytes ?? 0);
-  const archive = archived > 0 && empty(`The job's archive has ${bytes(archived)} of earlier work. Only its worker can read that.`);
+  const archive =
+    archived > 0 && empty(`The job's archive has ${bytes(archived)} of earlier work. Only its worker can read that.`);
   if (!checkpoint) return archive && section("archive", "Archive", undefined, archive);
   const file = `checkpoint-${item.id}.bin`;
   const steps = stepsOf(checkpoint);
@@ -110,11 +117,12 @@ export function checkpointSection(item) {
     ["Steps ", note(steps.length > MOST ? `the last ${MOST} of ${count(steps.length)}` : "that the job has saved")],
     download(checkpoint, file),
     archive,
-    rows.length > 0 && table(rows, (row) => row.key, [
-      { title: "#", style: "tight soft", cell: ({ place }) => (place ? count(place) : "") },
-      { title: "call", style: "names", cell: ({ call, name }) => [line(call, 20), name && [" ", h("b", {}, line(name))]] },
-      { title: "outcome", style: "tight", cell: (row) => row.outcome },
-      { title: "value", style: "wraps rest", cell: ({ value }) => value && h("span.mono", {}, line(value, 500)) },
-    ]),
+    rows.length > 0 &&
+      table(rows, (row) => row.key, [
+        { title: "#", style: "tight soft", cell: ({ place }) => (place ? count(place) : "") },
+        { title: "call", style: "names", cell: ({ call, name }) => [line(call, 20), name && [" ", h("b", {}, line(name))]] },
+        { title: "outcome", style: "tight", cell: (row) => row.outcome },
+        { title: "value", style: "wraps rest", cell: ({ value }) => value && h("span.mono", {}, line(value, 500)) },
+      ]),
   );
 }
