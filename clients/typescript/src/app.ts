@@ -6,13 +6,13 @@ import type { Item, ScheduleInput } from "./generated/api.js";
 import { declarationOf, declare } from "./tasks/declare.js";
 import { type Drift, driftOf } from "./tasks/drift.js";
 import { ON_FAILURE } from "./tasks/failure.js";
-import { argumentsOf, newEvent, type Outgoing, oneLine, type SendOptions } from "./tasks/items.js";
+import { fitted } from "./tasks/fit.js";
+import { argumentsOf, newEvent, type Outgoing, oneLine, type SendOptions, TYPED } from "./tasks/items.js";
 import type { Hook } from "./tasks/registry.js";
 import type { Logger } from "./tasks/sender.js";
 import { prepared, store } from "./tasks/sending.js";
 import { type QueueSettings, SETTINGS } from "./tasks/settings.js";
 import { type AnyTask, type Handler, Task, type TaskOptions } from "./tasks/task.js";
-import { revived } from "./tasks/values.js";
 import { isInJob } from "./worker/marks.js";
 import { Worker, type WorkOptions } from "./worker/worker.js";
 
@@ -158,9 +158,8 @@ export class App {
   checked(outgoing: Outgoing, { task, inJob }: { task?: AnyTask; inJob?: boolean } = {}): Outgoing {
     const { topic = "", item } = outgoing;
     for (const reader of task ? [task] : this.tasks().filter((it) => it.handles(topic))) {
-      const { parse, revive } = reader.options;
       try {
-        const parsed = parse?.(revived(argumentsOf({ ...item, topic }), revive));
+        const parsed = reader.options.parse && fitted(argumentsOf({ ...item, topic }), reader.options, item.headers[TYPED]);
         // Its rejection would end the process. In a worker it fails the attempt, and causes no wait.
         if (parsed instanceof Promise) parsed.catch(() => {});
       } catch (cause) {

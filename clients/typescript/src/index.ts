@@ -8,7 +8,7 @@ export type * as api from "./generated/api.js";
 export { Outbox, type OutboxOptions, type OutboxSendOptions, type Query, type Transaction } from "./outbox.js";
 export type { Inputs, Joined, JoinOptions, SpawnOptions } from "./tasks/children.js";
 export type { Drift } from "./tasks/drift.js";
-export { isWait, Reject, Retry, Snooze } from "./tasks/endings.js";
+export { Reject, Retry, Snooze } from "./tasks/endings.js";
 export type { Failure } from "./tasks/failure.js";
 export type { JobOptions, SendOptions } from "./tasks/items.js";
 export type { Hook } from "./tasks/registry.js";

@@ -138,7 +138,7 @@ onBoth("a job's mistakes have their cures", async (app, run) => {
     [/can have 1 MiB: put large data into object storage/, (job) => job.followUp(other, large)],
     [/can have 1 MiB: put large data into object storage/, () => large],
     [/64 KiB: put large data into object storage/, (job) => job.spawn("one", child, [{}])],
-    [/64 KiB: make a step for each chunk/, (job) => job.step("long", () => "x".repeat(70_000))],
+    [/over 1 MiB: put large data into object storage/, (job) => job.step("long", () => large)],
     [/used twice: give each call its own/, (job) => job.step("a", () => 1).then(() => job.step("a", () => 2))],
   ];
   const task = app.task("task", ({ n }: { n: number }, job) => mistakes[n]?.[1](job), { keepResult: "1h" });

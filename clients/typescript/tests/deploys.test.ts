@@ -1,13 +1,10 @@
 // Flows that meet other code, a shutdown, retries and a full cluster.
 
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
-import { mkdirSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { test } from "node:test";
-import { type App, type api, CallError, isWait, type Job, Reject, Retry } from "ftqueue";
+import { type App, type api, CallError, type Job, Reject, Retry } from "ftqueue";
 import { Fake } from "ftqueue/testing";
-import { newApp, scratch } from "./support.ts";
+import { newApp } from "./support.ts";
 
 function faked() {
   const made = newApp();
@@ -17,8 +14,7 @@ function faked() {
     return fake.run({ throwErrors: false });
   };
   const job = async (id: bigint | null) => (await made.app.client.call("GetItem", { queue: made.queue, id: id ?? 0n })).item;
-  const saved = async (id: bigint | null) => JSON.parse(new TextDecoder().decode((await job(id)).saved?.checkpoint));
-  return { ...made, fake, run, job, saved };
+  return { ...made, fake, run, job };
 }
 
 function refuseSaves(app: App, refusal: (request: api.SaveRequest) => CallError | false | undefined): void {
@@ -55,41 +51,37 @@ for (const [what, [first, second, differs]] of Object.entries(INPUTS)) {
     const id = await parent.send({});
     await run();
     const { state, error } = await parent.status(id);
-    assert.equal(state, differs ? "dead" : "gone", error);
+    assert.equal(state, differs ? "delayed" : "gone", error);
     assert(error.includes(differs ?? ""), error);
   });
 }
 
-test("a job waits for code that fits, keeps its timeout meanwhile, and is dead after a day", async (context) => {
-  context.after(() => delete process.env.FTQUEUE_CODE_VERSION);
-  const { app, run, job, saved } = faked();
+test("a job waits for code that fits for as long as it takes, and keeps its timeout meanwhile", async () => {
+  const { app, fake, run, job } = faked();
+  let name = "first";
   const task = app.task("task", async (_, job) => {
-    await job.step(process.env.FTQUEUE_CODE_VERSION === "other" ? "other" : "first", () => {});
+    await job.step(name, () => {});
     await job.sleep("30s");
     await job.waitFor("end");
   });
-  const deploy = (version: string) => {
-    process.env.FTQUEUE_CODE_VERSION = version;
-    return run();
-  };
   const id = await task.send({});
-  await deploy("one");
-  await deploy("other");
-  const { lastError, attempts } = await job(id);
-  assert.match(lastError, /^waits for a worker with other code: code changed.*'other'/);
-  assert.deepEqual([attempts, (await saved(id)).code], [0, "one"]);
-  await deploy("two");
-  assert.deepEqual([(await task.status(id)).signal, (await saved(id)).mismatch], ["end", undefined]);
-  await task.signal(id, "end", null);
-  await deploy("other");
-  const later = Date.now() + 86_400_000;
-  context.mock.method(Date, "now", () => later);
-  await deploy("other");
-  assert.equal((await task.status(id)).state, "dead");
+  await run();
+  const { saved } = await job(id);
+  name = "other";
+  for (const pause of ["0s", "30d"] as const) {
+    fake.advance(pause);
+    await run();
+    const item = await job(id);
+    assert.match(item.lastError, /^waits for a worker with other code: code changed.*'other'.*job\.added\("other"\)/);
+    assert.deepEqual([item.attempts, item.saved?.checkpoint], [0, saved?.checkpoint]);
+  }
+  name = "first";
+  await run();
+  assert.equal((await task.status(id)).signal, "end");
 });
 
-test("a flow that wakes after days still waits for space and for its task, at no cost", async (context) => {
-  const { app, run, job } = faked();
+test("a flow that wakes after days still waits for space and for its task, at no cost", async () => {
+  const { app, fake, run, job } = faked();
   const refusal = new CallError("full", "RESOURCE_EXHAUSTED", "QUEUE_AT_LIMIT", "executed", { setting: "max_items" });
   refuseSaves(app, ({ children }) => Boolean(children?.length) && refusal);
   const child = app.task("child", () => {});
@@ -99,8 +91,7 @@ test("a flow that wakes after days still waits for space and for its task, at no
   });
   const id = await parent.send({});
   await run();
-  const later = Date.now() + 2 * 86_400_000;
-  context.mock.method(Date, "now", () => later);
+  fake.advance("2d");
   await parent.signal(id, "go", null);
   for (const error of [/no child fits/, /has no task/]) {
     await run();
@@ -111,33 +102,16 @@ test("a flow that wakes after days still waits for space and for its task, at no
   }
 });
 
-test("a checkpoint of another format costs attempts after a day", async (context) => {
+test("a checkpoint of another format waits for other code", async () => {
   const { app, run, job, queue } = faked();
   const id = await app.task("task", () => {}).send({});
   const { items } = await app.client.call("Receive", { queues: [queue] });
   const checkpoint = new TextEncoder().encode("offset=17");
   await app.client.call("Save", { lease: items[0]?.lease, version: 1n, checkpoint, wait: 0n });
   await run();
-  assert.equal((await job(id)).attempts, 0);
-  const later = Date.now() + 2 * 86_400_000;
-  context.mock.method(Date, "now", () => later);
-  await run();
-  assert.ok((await job(id)).attempts > 0);
-});
-
-test("the version of the code follows the project's sources, also those that are not loaded", () => {
-  const cwd = scratch();
-  const code = new URL("../dist/tasks/code.js", import.meta.url);
-  for (const folder of ["bin", "lib", "node_modules"]) mkdirSync(join(cwd, folder));
-  const main = `import { codeVersion } from "${code}"; console.log(codeVersion());`;
-  const versionAfter = (file: string, text: string, start = "bin/main.mjs") => {
-    writeFileSync(join(cwd, file), text);
-    return execFileSync("node", [start], { cwd, encoding: "utf8" });
-  };
-  for (const file of ["package.json", "main.mjs"]) writeFileSync(join(cwd, file), file === "main.mjs" ? main : "{}");
-  const first = versionAfter("bin/main.mjs", main);
-  assert.equal(versionAfter("node_modules/cache.js", "1", "main.mjs"), first);
-  assert.notEqual(versionAfter("lib/lazy.ts", "1"), first);
+  const { attempts, lastError } = await job(id);
+  assert.equal(attempts, 0);
+  assert.match(lastError, /^waits for a worker with other code: .*another format/);
 });
 
 test("each finished step resets the attempts", async () => {
@@ -179,14 +153,14 @@ test("a step that a shutdown prevents never settles, and the job's signal aborts
   const seen: unknown[] = [];
   app.use({ aroundJob: (job, next) => next().then(() => void seen.push(job.signal.aborted)) });
   const order = async (_: object, job: Job) => {
-    job.signal.onabort = () => seen.push(isWait(job.signal.reason));
+    job.signal.onabort = () => seen.push(job.signal.reason.name);
     await job.step("charge", () => stop.abort());
     await job.step("ship", () => {}).finally(() => seen.push("settled"));
   };
   const id = await app.task("order", order, { timeLimit: "1h" }).send({});
   await app.run({ signal: stop.signal, concurrency: 1 });
   const { state, attempts, lastError } = await job(id);
-  assert.deepEqual([seen, state, attempts, lastError], [[false, true], "STATE_READY", 0, ""]);
+  assert.deepEqual([seen, state, attempts, lastError], [[false, "AbortError"], "STATE_READY", 0, ""]);
   assert.match(log.join(), /leaves before its next step/);
   assert.doesNotMatch(log.join(), /failed|still runs/);
 });
@@ -218,22 +192,25 @@ for (const [reason, metadata] of [
   ["ITEMS_FULL", {}],
   ["QUEUE_AT_LIMIT", { setting: "flows" }],
 ] as const) {
-  test(`after ${reason}, a parent snoozes at once and saves nothing, also after a day`, async (context) => {
-    const { app, run, job } = faked();
+  test(`after ${reason}, a parent leaves at once and saves nothing, and later sends what fits`, async () => {
+    const { app, fake, run, job } = faked();
     let room = 0;
-    const refusal = new CallError("full", "RESOURCE_EXHAUSTED", reason, "executed", metadata);
-    refuseSaves(app, ({ children }) => (children?.[0]?.items?.length ?? 0) > room && refusal);
+    const tried: number[] = [];
+    refuseSaves(app, ({ children }) => {
+      const count = children?.[0]?.items?.length ?? 0;
+      if (count) tried.push(count);
+      return count > room && new CallError("full", "RESOURCE_EXHAUSTED", reason, "executed", { ...metadata, fits: `${room}` });
+    });
     const child = app.task("child", () => {});
     const parent = app.task("parent", (_, job) => job.spawn("all", child, [{}, {}, {}, {}, {}]), { maxAttempts: 1 });
     const id = await parent.send({});
-    const later = Date.now() + 2 * 86_400_000;
-    context.mock.method(Date, "now", () => later);
+    fake.advance("2d");
     await run();
-    const { lastError, saved, timeLeft } = await job(id);
-    assert.deepEqual([lastError, saved, timeLeft], [`snoozed: no child fits into '${child.queue}': full`, undefined, 10_000]);
-    room = 2;
+    const { lastError, saved, attempts } = await job(id);
+    assert.deepEqual([lastError.split(";")[0], saved, attempts], [`no child fits into '${child.queue}': full`, undefined, 0]);
+    room = 3;
     await run();
-    assert.equal((await parent.status(id)).state, "gone");
+    assert.deepEqual([(await parent.status(id)).state, tried, fake.sent(child).length], ["gone", [5, 5, 3, 2], 5]);
   });
 }
 

@@ -51,3 +51,34 @@ test("the rejection of an async parse does not reach a publisher", async () => {
   await app.publish("paid", {});
   await new Promise(setImmediate);
 });
+
+/** Like a strict schema of Zod: it reads its own fields by name, and refuses all others. */
+function strict(value: unknown, ...names: string[]): Record<string, unknown> {
+  const unknown = Object.keys(Object(value)).find((key) => !names.includes(key));
+  if (unknown) throw new Error(`unknown field ${unknown}`);
+  return Object.fromEntries(names.map((name) => [name, Object(value)[name] ?? assert.fail(`no ${name}`)]));
+}
+
+test("a strict parse gets past unknown fields that are empty or have their default, and loses no known one", async () => {
+  const { app, queue } = newApp(cluster.options);
+  const parse = (args: unknown) => {
+    const { count, pets, stock } = strict(args, "count", "pets", "stock");
+    return { count, pets: (pets as unknown[]).map((pet) => strict(pet, "name")), stock: { ...Object(stock) } };
+  };
+  const task = app.task("task", (args: object) => args, { parse, keepResult: "1h" });
+  const known = { count: 0, pets: [{ name: "" }], stock: { pears: 0 } };
+  const send = async (more: object, typed = "[]") => {
+    const items = [{ text: JSON.stringify({ ...known, ...more }), headers: { task: "task", "ftqueue-typed": typed } }];
+    return (await app.client.call("Push", { queue, items })).ids[0] ?? null;
+  };
+  const toy = { pets: [{ name: "", toy: "ball" }] };
+  const fitting = [
+    await send({ gift: false, a: null, b: 0, c: "", d: [], e: {}, pets: [{ name: "", toy: null }] }),
+    await send(toy, '[{"defaults":["pets/Dog.toy"]},"pets"]'),
+  ];
+  const unfit = { gift: await send({ gift: true }), toy: await send(toy) };
+  await app.run({ untilEmpty: true });
+  for (const id of fitting) assert.deepEqual(await task.result(id, { timeout: 0 }), known);
+  for (const [name, id] of Object.entries(unfit))
+    assert.match((await task.status(id)).error, new RegExp(`unknown field ${name}`));
+});

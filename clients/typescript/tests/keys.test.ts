@@ -310,10 +310,11 @@ onBoth("a flow that reads the result of a skipped child is dead at once", async 
   const batch = app.task("batch", ({ results }: { results: number[] }) => Math.max(...results), { batch: true });
   const ids = [await join.send({}), await fold.send({}), await batch.after(child, twice(3)).send({})];
   await run();
-  for (const id of ids) {
-    const { item } = await app.client.call("GetItem", { queue: child.queue, id: id ?? 0n });
+  const read = /result 1 of its children was read, but .* skipped without a kept result: use allowFailures/;
+  for (const [at, error] of [read, /gives only a result that its task has kept/, read].entries()) {
+    const { item } = await app.client.call("GetItem", { queue: child.queue, id: ids[at] ?? 0n });
     assert.equal(item.state, "STATE_DEAD");
-    assert.match(item.lastError, /skipped without a kept result: use allowFailures|gives only a result that its task has kept/);
+    assert.match(item.lastError, error);
   }
 });
 

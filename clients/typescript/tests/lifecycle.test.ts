@@ -173,7 +173,8 @@ onBoth("a child that is acked plainly fails only a join that expects its result"
   await run();
   const result = (key: string) => parent.result({ key }, NOW);
   assert.deepEqual([await result("unread"), await result("allowed")], [1, [null, 0, 0]]);
-  for (const key of ["read", "fold"]) await assert.rejects(result(key), { name: "JobFailed", message: /acked plainly|only ack/ });
+  await assert.rejects(result("read"), { name: "JobFailed", message: /result 0 of its children was read, but .* acked plainly/ });
+  await assert.rejects(result("fold"), { name: "JobFailed", message: /only ack/ });
 });
 
 onBoth("a dead child does not pass for a plain ack when an earlier one has recovered", async (app, run) => {

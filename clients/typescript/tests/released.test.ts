@@ -6,14 +6,20 @@ import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { App, type Job } from "ftqueue";
+import { App, type Job, Reject, type Task } from "ftqueue";
 import { promises } from "./names.ts";
-import { scratch, startCluster } from "./support.ts";
+import { scratch, startCluster, until } from "./support.ts";
 
 // Release 0.6.0.
 const COMMIT = "7c10ea0";
-/** The options that the changelog's upgrade steps remove. */
-const REMOVED = ["AppOptions.defaults", "Policy.privateResults", "PolicyInput.privateResults", "QueueSettings.privateResults"];
+/** The names that the changelog's upgrade steps remove. */
+const REMOVED = [
+  "isWait",
+  "AppOptions.defaults",
+  "Policy.privateResults",
+  "PolicyInput.privateResults",
+  "QueueSettings.privateResults",
+];
 /** One that a program makes by hand, as for `new JobFailed`, needs the fields that each replica sends. */
 const COMPLETED = ["Failure", "Item", "Saved"];
 const source = fileURLToPath(new URL("..", import.meta.url));
@@ -30,6 +36,8 @@ const old = scratch();
 execFileSync("git", ["archive", `--output=${old}/all.tar`, `${COMMIT}:clients/typescript`], { cwd: join(source, "../..") });
 execFileSync("tar", ["-xf", "all.tar"], { cwd: old });
 execFileSync(process.execPath, ["build.mjs", "dist"], { cwd: old });
+const releasedApp = async (): Promise<typeof App> => (await import(pathToFileURL(join(old, "dist/index.js")).href)).App;
+type Part = Task<{ n: number }, number>;
 
 for (const defaults of [undefined, "0.6"]) {
   test(`a rolling deploy from the released code ${defaults ? "with" : "without"} defaults`, async () => {
@@ -86,9 +94,104 @@ for (const defaults of [undefined, "0.6"]) {
   });
 }
 
+/** Two workers of one queue: the released code, and this one. `run` wakes the job, and returns its status. */
+async function deploys(released: (job: Job, part: Part) => unknown, now = released) {
+  const { options } = await startCluster(1);
+  const given = { ...options, logger: { info() {}, warn() {}, error() {} } };
+  const worker = (app: App, flow: typeof released) => {
+    const part = app.task("part", ({ n }: { n: number }) => n);
+    const task = app.task("flow", (_, job) => flow(job, part), { keepResult: "1h", maxAttempts: 1 });
+    const run = async () => {
+      await app.client.call("ChangeItems", { queue: task.queue, action: "ACTION_RETRY_NOW", ids: [1n] });
+      await app.run({ untilEmpty: true });
+      return task.status(1n);
+    };
+    return { task, run };
+  };
+  const [before, after] = [worker(new (await releasedApp())(given), released), worker(new App(given), now)];
+  await before.task.send({});
+  return { before, after };
+}
+
+test("a flow that waits under the released code goes on after calls are added and removed", async () => {
+  const ran: string[] = [];
+  const flow = (isNew: boolean) => async (job: Job, part: Part) => {
+    const step = (name: string) => job.step(name, () => ran.push(name));
+    if (!isNew) await step("removed");
+    if (isNew && job.added("early")) await step("early");
+    await job.spawn("parts", part, [{ n: 1 }, { n: 2 }]);
+    await job.waitFor("go", { timeout: "1h" });
+    if (isNew && job.added("late")) await step("late");
+    await job.spawn("more", part, [{ n: 3 }]);
+    return job.join(part);
+  };
+  const { before, after } = await deploys(flow(false), flow(true));
+  assert.equal((await before.run()).signal, "go");
+  await after.task.signal(1n, "go", null);
+  await after.run();
+  assert.deepEqual(
+    [await after.task.result(1n, { timeout: 0 }), ran],
+    [
+      [1, 2, 3],
+      ["removed", "late"],
+    ],
+  );
+});
+
+test("a job of the released code waits if a removed spawn leaves the labels of a later one in doubt", async () => {
+  const flow = (isNew: boolean) => async (job: Job, part: Part) => {
+    if (!isNew) await job.spawn("unlabelled", part, [{ n: 1 }], { results: false });
+    await job.spawn("parts", part, [{ n: 2 }, { n: 3 }]);
+    await job.waitFor("go");
+    return job.join(part, { allowFailures: true });
+  };
+  const { before, after } = await deploys(flow(false), flow(true));
+  await before.run();
+  await after.task.signal(1n, "go", null);
+  assert.match((await after.run()).error, /other code: .*stored a spawn before spawn 'parts'/);
+  await before.run();
+  assert.deepEqual(await after.task.result(1n, { timeout: 0 }), [2, 3]);
+});
+
+const NEW_ENTRIES: Record<string, (job: Job, part: Part, step: () => string) => Promise<unknown>> = {
+  "an archive": (job, _, step) => job.step("first", () => step().repeat(20_000)),
+  "a final error": (job, _, step) => job.step("first", () => Promise.reject(new Reject(step()))).catch(() => {}),
+  "a send": (job, part) => job.send("first", part, { n: 1 }),
+  "a guard": async (job, _, step) => job.added("first") && job.step("first", step),
+};
+
+for (const [what, first] of Object.entries(NEW_ENTRIES)) {
+  test(`the released code waits for other code at ${what}, and keeps it`, async () => {
+    const ran: string[] = [];
+    const step = (by: string) => () => `${ran.push(by)}`;
+    const { before, after } = await deploys(
+      (job) => job.step("first", step("old")).then(() => job.waitFor("go")),
+      (job, part) => first(job, part, step("new")).then(() => job.waitFor("go")),
+    );
+    await after.run();
+    await after.task.signal(1n, "go", "signal");
+    assert.match((await before.run()).error, /^waits for a worker with other code/);
+    await after.run();
+    assert.deepEqual([await after.task.result(1n, { timeout: 0 }), ran], ["signal", what === "a send" ? [] : ["new"]]);
+  });
+}
+
+test("the released code does not take a timeout that a retry has taken back", async () => {
+  let timeout = 0;
+  const { before, after } = await deploys((job) => job.waitFor("go", { timeout }));
+  await until("it is dead", async () => (await before.run()).state === "dead");
+  timeout = 3_600_000;
+  await after.task.retry(1n);
+  assert.equal((await after.run()).state, "waiting");
+  await after.task.signal(1n, "go", "signal");
+  assert.match((await before.run()).error, /^waits for a worker with other code/);
+  await after.run();
+  assert.equal(await after.task.result(1n, { timeout: 0 }), "signal");
+});
+
 test("a send of the released code counts once if this code repeats it with the task's settings", async () => {
   const { options } = await startCluster(1);
-  const Released: typeof App = (await import(pathToFileURL(join(old, "dist/index.js")).href)).App;
+  const Released = await releasedApp();
   const send = (app: App) => {
     app.queue("default", { keepKeys: "1h" });
     return app.task("charge", () => {}, { key: "7", onFailure() {} }).send({}, { idempotencyKey: "order-7" });

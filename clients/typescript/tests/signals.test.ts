@@ -55,7 +55,6 @@ onBoth("a signal that does not fit waits for the code of the next deploy", async
   const { item } = await app.client.call("GetItem", { queue: task.queue, id: id ?? 0n });
   assert.match(item.lastError, /^waits for a worker with other code: the signal 'count' does not fit: .*not a number/);
   assert.deepEqual([item.state, item.attempts], ["STATE_DELAYED", 0]);
-  assert.doesNotMatch(new TextDecoder().decode(item.saved?.checkpoint), /mismatch/);
   count = new Signal("count");
   await retryNow(app, task.queue, id);
   await run();

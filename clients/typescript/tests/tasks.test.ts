@@ -1,7 +1,7 @@
 // Each of these runs on a replica and on the fake.
 
 import assert from "node:assert/strict";
-import { App, isWait, type Job, JobFailed, NoResult, Reject, Retry, Snooze, type Task } from "ftqueue";
+import { App, type Job, JobFailed, NoResult, Reject, Retry, Snooze, type Task } from "ftqueue";
 import { bothWays, startCluster } from "./support.ts";
 
 const onBoth = bothWays((await startCluster(1)).options);
@@ -189,8 +189,10 @@ onBoth("mistakes in a flow make the job dead, and leave the process alive", asyn
     [/one at a time/, (job) => void job.spawn("forgotten", child, [{}, {}], { window: 1 })],
     [/outside the step/, (job) => job.step("a", () => job.followUp(child, {}))],
     [/step 'now'.*WeakMap/, (job) => job.step("now", () => new WeakMap()).catch(() => {})],
-    [/step 'long'.*64 KiB/, (job) => job.step("long", () => "x".repeat(70_000))],
-    [/caught the wait/, (job) => job.spawn("a", child, [{}, {}], { window: 1 }).catch((error) => assert(!isWait(error)))],
+    [/step 'long'.*1 MiB/, (job) => job.step("long", () => "x".repeat(1 << 20))],
+    [/fold 'sum' has over 64 KiB/, (job) => job.fold("sum", child, [], "x".repeat(70_000), (all) => all)],
+    [/1 to 8 signals/, (job) => job.waitForAny([])],
+    [/added 'b' comes during step 'a'/, (job) => job.step("a", () => job.added("b"))],
     [/100 follow-ups/, (job) => numbers(101).map((args) => job.followUp(child, args))],
   ];
   const parent = app.task("parent", ({ n }: { n: number }, job) => mistakes[n]?.[1](job));

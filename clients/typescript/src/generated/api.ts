@@ -13,6 +13,7 @@ export interface Calls {
   Release: [ReleaseRequest, ReleaseResponse];
   AddTracebacks: [AddTracebacksRequest, AddTracebacksResponse];
   Save: [SaveRequest, SaveResponse];
+  ReadArchive: [ReadArchiveRequest, ReadArchiveResponse];
   ListResults: [ListResultsRequest, ListResultsResponse];
   SendSignal: [SendSignalRequest, SendSignalResponse];
   ChangeFlow: [ChangeFlowRequest, ChangeFlowResponse];
@@ -24,6 +25,7 @@ export interface Calls {
   GetJob: [GetJobRequest, GetJobResponse];
   GetItem: [GetItemRequest, GetItemResponse];
   FindItems: [FindItemsRequest, FindItemsResponse];
+  ChangeJobs: [ChangeJobsRequest, ChangeJobsResponse];
   ChangeItems: [ChangeItemsRequest, ChangeItemsResponse];
   GetKey: [GetKeyRequest, GetKeyResponse];
   FreeKey: [FreeKeyRequest, FreeKeyResponse];
@@ -68,6 +70,7 @@ export interface NewItemInput {
   keepKey?: Duration;
   keyWindow?: Duration;
   onFailure?: boolean;
+  maxDelay?: Duration;
 }
 
 export interface RequestNameInput {
@@ -155,6 +158,7 @@ export interface ReleaseRequest {
   ids?: (bigint | number)[];
   snooze?: boolean;
   notBegun?: boolean;
+  misfit?: "MISFIT_CODE" | "MISFIT_ROOM";
 }
 
 export interface AddTracebacksRequest {
@@ -180,6 +184,9 @@ export interface SaveRequest {
   finishedStep?: boolean;
   waitFor?: SignalWaitInput;
   readSignal?: bigint | number;
+  archive?: Uint8Array;
+  detached?: boolean;
+  recovers?: boolean;
 }
 
 export interface SignalWaitInput {
@@ -187,6 +194,13 @@ export interface SignalWaitInput {
   timeout?: Duration;
   endTime?: Date;
   state?: "STATE_WAITING" | "STATE_SIGNALLED" | "STATE_TIMED_OUT";
+  otherNames?: string[];
+}
+
+export interface ReadArchiveRequest {
+  lease?: bigint | number;
+  offset?: bigint | number;
+  ofFailure?: boolean;
 }
 
 export interface ListResultsRequest {
@@ -350,6 +364,21 @@ export interface ItemFilterInput {
   body?: string;
   parent?: JobIdInput;
   hasChildren?: boolean;
+}
+
+export interface ChangeJobsRequest {
+  queue?: string;
+  change?: "CHANGE_RETRY" | "CHANGE_RETRY_NOW" | "CHANGE_CANCEL" | "CHANGE_REMOVE" | "CHANGE_MOVE";
+  filter?: ItemFilterInput;
+  ids?: (bigint | number)[];
+  dryRun?: boolean;
+  pageToken?: string;
+  toQueue?: string;
+  mode?: "RETRY_MODE_RESUME" | "RETRY_MODE_RESTART";
+  failedOnly?: boolean;
+  withDescendants?: boolean;
+  withoutLetters?: boolean;
+  limit?: bigint | number;
 }
 
 export interface ChangeItemsRequest {
@@ -717,6 +746,7 @@ export interface Saved {
   wait?: bigint;
   signals: Signal[];
   waitFor?: SignalWait;
+  archiveBytes: bigint;
 }
 
 export interface Progress {
@@ -745,6 +775,7 @@ export interface SignalWait {
   timeout?: number;
   endTime?: Date;
   state?: "STATE_WAITING" | "STATE_SIGNALLED" | "STATE_TIMED_OUT";
+  otherNames: string[];
 }
 
 export interface JobId {
@@ -761,6 +792,7 @@ export interface Failure {
   attempts: number;
   key: string;
   checkpoint: Uint8Array;
+  archiveBytes: bigint;
 }
 
 export interface AckResponse {
@@ -793,6 +825,11 @@ export interface SaveResponse {
   sequence: bigint;
   duplicate: boolean;
   waits: boolean;
+}
+
+export interface ReadArchiveResponse {
+  data: Uint8Array;
+  sequence: bigint;
 }
 
 export interface ListResultsResponse {
@@ -963,6 +1000,28 @@ export interface GroupPlace {
   turn: bigint;
 }
 
+export interface ChangeJobsResponse {
+  found: bigint;
+  changed: bigint;
+  leftOut: LeftOut[];
+  skipped: bigint;
+  leftDead: LeftDead[];
+  nextPageToken: string;
+  startToken: string;
+  parents: bigint;
+  descendants: bigint;
+  sleeping: bigint;
+  keyOwners: string[];
+  freedKeys?: bigint;
+  sequence: bigint;
+}
+
+export interface LeftOut {
+  why: "WHY_CANCELLED" | "WHY_EXPIRED" | "WHY_ERROR_NOT_KEPT" | "WHY_HANDLER" | "WHY_WAITING" | "WHY_IN_FLOW" | "WHY_NO_SOURCE" | "WHY_NO_SUCH_JOB" | "WHY_UNCHANGED" | "WHY_NOT_ALLOWED" | "WHY_LETTERS_HIDDEN" | "WHY_REMOVED" | "WHY_SETTLING";
+  count: bigint;
+  message: string;
+}
+
 export interface ChangeItemsResponse {
   changed: number;
   sequence: bigint;
@@ -1044,6 +1103,7 @@ export interface NewItem {
   keepKey?: number;
   keyWindow?: number;
   onFailure: boolean;
+  maxDelay?: number;
 }
 
 export interface DeleteScheduleResponse {

@@ -33,7 +33,8 @@ export function asBatch(last: Outgoing, parts: Outgoing[], allowFailures: boolea
     const { queue, item } = run[0];
     const column = (name: "key" | "group") =>
       run.some(({ item }) => item[name]) ? run.map(({ item }) => item[name] ?? "") : undefined;
-    if (item.dueTime || item.replace) throw new TypeError("the jobs of a batch cannot have dueTime or replace");
+    if (item.dueTime || item.replace || item.maxDelay)
+      throw new TypeError("the jobs of a batch cannot have dueTime or replace, nor maxDelay");
     const keyed = run.find(({ item }) => item.key)?.item;
     const times = [item.delay, item.ttl, keyed?.keepKey, keyed?.keyWindow];
     const [delay, ttl, keep_key, key_window] = times.map((time) => time && millis(time) / 1000);

@@ -1,8 +1,8 @@
 // Spawns, joins and folds, by docs/reference/task-convention.md.
 
-import type { ChildResult, JoinInput, SaveRequest } from "../generated/api.js";
-import { type Entry, keep, kept, skippedAt, title } from "./checkpoint.js";
-import { Reject, storable, Wait } from "./endings.js";
+import type { ChildResult, JoinInput } from "../generated/api.js";
+import { Misfit, OTHER_CODE, Reject, storable, Wait } from "./endings.js";
+import { type Entry, keep, kept, skippedAt, title } from "./entry.js";
 import { differingField, InputCheck, numbered } from "./inputs.js";
 import { type JobOptions, LABEL, MAX_BYTES, MAX_SAVED, type Outgoing, Parcel } from "./items.js";
 import { readObject } from "./json.js";
@@ -17,6 +17,8 @@ const NO_RESULT =
 const AFTER_ALL = Number.MAX_SAFE_INTEGER;
 
 export type Inputs<A> = Iterable<A> | AsyncIterable<A>;
+/** Once all children are sent, a later run compares only an array. It calls no function, and reads no iterator. */
+export type LazyInputs<A> = Inputs<A> | (() => Inputs<A> | Promise<Inputs<A>>);
 
 export interface SpawnOptions<A> extends JobOptions<A> {
   /** The most children that are live at once. Default: 10,000. */
@@ -39,7 +41,7 @@ export interface Source<A> extends Pick<SpawnOptions<A>, "window" | "results" | 
   /** The children's task, if they have one in common. */
   task?: string;
   revive?: Revive;
-  inputs: Inputs<A>;
+  inputs: LazyInputs<A>;
   encode(input: A): Outgoing;
 }
 
@@ -49,59 +51,75 @@ interface Taken {
   sent(): Partial<Entry>;
 }
 
+/** A spawn of this run. Its labels go from `first` to before `end`, and its results in a join begin at `index`. */
 interface Spawned extends Pick<Source<unknown>, "task" | "revive"> {
+  first: number;
   end: number;
+  index: number;
 }
+
+const JOIN: Entry = { call: "join", name: "" };
 
 /** The children of one run. */
 export class Children {
+  /** How many entries the next four fields follow from. Those that the run has passed over count too. */
+  #seen = 0;
   #nextLabel = 0;
-  /** Where the previous join or fold has ended. */
-  #joined: { label: number; through: number; bad: number; skipped?: number } = { label: 0, through: 0, bad: 0 };
-  /** The spawns since then. Their labels come before `end`. */
-  #unjoined: Spawned[] = [];
+  /** False after a spawn of 0.6.0 was passed over: its entry does not tell whether it had labels. */
+  #knowsLabels = true;
   #mustKeepResults = false;
+  /** The previous join or fold. */
+  #joined = JOIN;
+  /** What the next join covers: this run's spawns since its last one, the join before them, and the joins between them. */
+  #open?: { spawns: Spawned[]; before: Entry; passed: Entry[] };
 
   constructor(
     private readonly app: Sender,
     private readonly log: Log,
   ) {}
 
-  get hasUnjoined(): boolean {
-    return this.#unjoined.length > 0;
-  }
-
   spawn<A>(name: string, source: Source<A>): Promise<void> {
-    return this.log.call({ call: "spawn", name }, (entry) => this.#send(entry, source));
+    return this.log.call({ call: "spawn", name }, async (entry) => {
+      const first = this.#label(entry, source);
+      await this.#send(entry, source);
+      this.#open ??= { spawns: [], before: this.#joined, passed: [] };
+      const [index, end] = [countOf(this.#open.spawns), first + labelsOf(entry)];
+      this.#open.spawns.push({ task: source.task, revive: source.revive, first, end, index });
+    });
   }
 
-  /** With `task`, all children must be of that task. Without `needsResults`, it only judges by their counts. */
-  join(allowFailures: boolean, task?: string, needsResults = true): Promise<unknown[]> {
+  /** With `task`, all children must be of that task. */
+  join(allowFailures: boolean, task?: string): Promise<unknown[]> {
     const { log } = this;
-    return log.call({ call: "join", name: "" }, async (entry) => {
-      const other = task && this.#unjoined.find((it) => it.task !== task)?.task;
+    return log.call({ ...JOIN }, async (entry) => {
+      this.#catchUp();
+      const { spawns = [], before = this.#joined, passed = [] } = this.#open ?? {};
+      this.#open = undefined;
+      const other = task && spawns.find((it) => it.task !== task)?.task;
       if (other) log.mistake(`the join of '${task}' also covers children of '${other}': join those first`);
       if (this.#forgetsVerdict(entry)) entry.through = undefined;
       const isNew = entry.failed === undefined;
       if (isNew && log.saver.children.live) throw new Wait({ wait: 0 });
-      if (isNew && this.#unjoined.some(({ revive }) => revive)) entry.revived = true;
-      const values: unknown[] = new Array(needsResults ? this.#nextLabel - this.#joined.label : 0);
-      let [missing, through] = [values.length, this.#joined.through];
+      if (isNew && spawns.some(({ revive }) => revive)) entry.revived = true;
+      const values: unknown[] = new Array(countOf(spawns));
+      let [missing, through] = [values.length, before.through ?? 0];
       const lists = values.length > 0;
       entry.lost = undefined;
       for await (const page of lists ? log.saver.results(through) : []) {
         const own = page.filter(({ number }) => number <= (entry.through ?? Infinity));
-        for (const { index, value, siblings } of this.#covered(entry, own, this.#unjoined)) {
+        for (const { index, value, siblings } of this.#covered(entry, own, spawns)) {
           values[index ?? values.length] = value;
           missing += siblings - 1;
         }
         through = Number(own.at(-1)?.number ?? through);
         if (own.length < page.length) break;
       }
-      if (isNew && needsResults) entry.through = through;
-      if (isNew) await this.#judge(entry, lists ? through : AFTER_ALL, { missing: Math.max(missing, 0), allowFailures });
-      const { failed = 0, excused = 0 } = entry;
-      const skipped = this.#newlySkipped(entry.skipped);
+      const sum = (field: "failed" | "excused") => [...passed, entry].reduce((sum, it) => sum + (it[field] ?? 0), 0);
+      if (isNew) {
+        const found = { missing: Math.max(missing - sum("failed"), 0), allowFailures, lost: entry.lost };
+        await log.save(Object.assign(entry, { through }, await this.#judge(lists ? through : AFTER_ALL, found)));
+      }
+      const [failed, excused, { skipped = 0 }] = [sum("failed"), sum("excused"), entry];
       if (missing > failed) log.mistake("results that an earlier run has joined are lost: see `ftqueue check-bodies`");
       // Types are gone at run time. Only a read shows that the function relies on a result that is missing.
       for (const index of values.keys()) {
@@ -110,9 +128,19 @@ export class Children {
         if (excused && !allowFailures) Object.defineProperty(values, index, { get, enumerable: true, configurable: true });
         else values[index] = null;
       }
-      this.#mustKeepResults ||= values.length > 0;
-      this.#pass(entry);
-      return Object.defineProperties(values, { failed: { value: failed - excused }, skipped: { value: skipped } });
+      const newlySkipped = Math.max(skipped - skippedAt(before, skipped), 0);
+      return Object.defineProperties(values, { failed: { value: failed - excused }, skipped: { value: newlySkipped } });
+    });
+  }
+
+  /** At the function's end, joins the children that no join of the log covers. It saves nothing, because nothing follows. */
+  async joinRest(): Promise<void> {
+    const { entries } = this.log.stored;
+    const joined = entries.findLastIndex(({ failed }) => failed !== undefined);
+    if (entries.findLastIndex(({ sent }) => sent !== undefined) <= joined) return;
+    await this.log.exclusive(JOIN, async () => {
+      if (this.log.saver.children.live) throw new Wait({ wait: 0 });
+      await this.#judge(AFTER_ALL, {}, entries[joined] ?? JOIN);
     });
   }
 
@@ -125,17 +153,18 @@ export class Children {
   ): Promise<T> {
     const { log } = this;
     return log.call({ call: "fold", name }, async (entry) => {
-      if (this.hasUnjoined) throw new Reject(`join the earlier children before ${title(entry)}`);
+      if (this.#open) throw new Reject(`join the earlier children before ${title(entry)}`);
+      const first = this.#label(entry, source);
       if (entry.through === undefined) {
         keep(entry, initial);
-        entry.through = this.#joined.through;
+        entry.through = this.#joined.through ?? 0;
         if (this.#mustKeepResults) this.app.logger.warn(`${title(entry)} follows a join, so its results stay until the job ends`);
       }
-      this.#forgetsVerdict(entry);
+      if (this.#forgetsVerdict(entry)) log.stored.append(entry);
       const { sent = 0, through = 0, failed } = entry;
       if (source.revive && entry.got === undefined) entry.revived = true;
-      const spawned = [{ revive: source.revive, end: this.#nextLabel + sent }];
-      // The check of the inputs comes first. Code that does not fit must not save, or the checkpoint would pass for its own.
+      const spawned = [{ revive: source.revive, first, end: first + sent, index: 0 }];
+      // The check of the inputs comes first. Code that does not fit must not save.
       await this.#send(entry, source, async () => {
         for await (const page of failed === undefined ? log.saver.results(through) : []) {
           let folded = kept(entry) as T;
@@ -150,31 +179,52 @@ export class Children {
       });
       if (entry.sent !== sent) throw new Wait({ wait: 0 });
       const missing = Math.max(sent - (entry.got ?? 0), 0);
-      const join = { missing, needed: allowFailures ? 0 : missing, allowFailures, hasSiblings: source.siblings };
-      if (failed === undefined) await this.#judge(entry, entry.through ?? 0, join);
-      this.#pass(entry);
+      const join = {
+        missing,
+        needed: allowFailures ? 0 : missing,
+        allowFailures,
+        hasSiblings: source.siblings,
+        lost: entry.lost,
+      };
+      if (failed === undefined) await log.save(Object.assign(entry, await this.#judge(entry.through ?? 0, join)));
       return kept(entry) as T;
     });
   }
 
-  /** Saves with the first half of these children, with the first quarter, and so on. */
-  *#halves(entry: Entry, taken: Taken[], allowSiblings?: boolean): Generator<SaveRequest> {
-    for (let count = taken.length >> 1; count; count >>= 1) {
-      const parcel = new Parcel();
-      for (const { child } of taken.slice(0, count)) parcel.add(child);
-      const checkpoint = this.log.checkpointWith({ ...entry, ...taken[count - 1]?.sent(), ended: false });
-      yield { checkpoint, children: parcel.batches, allowSiblings };
+  /** Follows the entries in front of the cursor. */
+  #catchUp(): void {
+    for (; this.#seen < this.log.cursor; this.#seen++) {
+      const entry = this.log.stored.entries[this.#seen] as Entry;
+      if (entry.call === "spawn" && entry.first === undefined && entry.sent) this.#knowsLabels = false;
+      this.#nextLabel = (entry.first ?? this.#nextLabel) + labelsOf(entry);
+      if (entry.call === "join") {
+        this.#mustKeepResults ||= (entry.through ?? 0) > (this.#joined.through ?? 0);
+        this.#open?.passed.push(entry);
+      }
+      if (entry.call === "join" || entry.call === "fold") this.#joined = entry;
     }
+  }
+
+  /** Returns the label of the entry's first child. */
+  #label(entry: Entry, { results = true }: Pick<Source<unknown>, "results">): number {
+    this.#catchUp();
+    if (entry.first !== undefined) return entry.first;
+    if (entry.sent && results && !this.#knowsLabels)
+      throw new Misfit(`${OTHER_CODE}code changed: release 0.6.0 stored a spawn before ${title(entry)}: keep it for this job`);
+    return Object.assign(entry, { first: this.#nextLabel, unlabelled: results ? undefined : true }).first;
   }
 
   /** Checks the inputs that earlier runs have sent, and sends as many more as the window allows. */
   async #send<A>(entry: Entry, source: Source<A>, onceChecked?: () => Promise<void>): Promise<void> {
     const { log } = this;
-    const { inputs, encode, window = 10_000, results = true, siblings } = source;
+    const { inputs, encode, window = 10_000, siblings: allowSiblings } = source;
     if (!Number.isSafeInteger(window) || window < 1) log.mistake(`the window of ${title(entry)} must be a whole number from 1`);
-    const { sent = 0, checked = Math.max(window, 1000) } = entry;
-    const differs = (how: string) =>
-      log.mismatch(`the input differs from that of an earlier run of ${title(entry)}, in ${how}: compute it in a step`);
+    if (entry.ended && !Array.isArray(inputs)) return onceChecked?.();
+    const { sent = 0, first = 0, checked = Math.max(window, 1000) } = entry;
+    const differs = (how: string) => {
+      const what = `the input differs from that of an earlier run of ${title(entry)}, in ${how}`;
+      throw new Misfit(`${OTHER_CODE}${what}: compute it in a step`);
+    };
     const check = new InputCheck(checked, entry.fields);
     let [count, end] = [0, Infinity];
     let latest = (): Partial<Entry> => ({ sent: 0 });
@@ -186,12 +236,17 @@ export class Children {
     };
     const flush = async (ended: boolean) => {
       Object.assign(entry, latest(), { checked, ended });
-      const smaller = this.#halves(entry, taken.splice(0), siblings);
-      await log.save(entry, { children: parcel.batches, allowSiblings: siblings }, smaller);
+      await log.save(entry, { children: parcel.batches, allowSiblings }, (count) => {
+        const [fewer, part] = [new Parcel(), taken.slice(0, count)];
+        for (const { child } of part) fewer.add(child);
+        const checkpoint = log.stored.checkpoint({ ...entry, ...part.at(-1)?.sent(), ended: false });
+        return { checkpoint, children: fewer.batches, allowSiblings };
+      });
+      taken.length = 0;
       parcel = new Parcel(MAX_BYTES - MAX_SAVED);
     };
 
-    for await (const [index, input] of numbered(inputs, checked, sent - 1)) {
+    for await (const [index, input] of numbered(typeof inputs === "function" ? await inputs() : inputs, checked, sent - 1)) {
       if (index >= sent && entry.ended) differs(`its length, which was ${sent}`);
       if (index === sent) await begin();
       if (index === end) {
@@ -201,7 +256,7 @@ export class Children {
       const child = storable(`input ${index} of ${title(entry)}`, () => encode(input));
       if (index >= sent) {
         prepared(this.app, child);
-        if (results) child.item.headers[LABEL] = String(this.#nextLabel + index);
+        if (!entry.unlabelled) child.item.headers[LABEL] = String(first + index);
         while (!parcel.add(child)) await flush(false);
       }
       [count, latest] = [index + 1, check.add(index, child)];
@@ -212,8 +267,6 @@ export class Children {
     if (count < sent) differs(`its length, which was at least ${sent}`);
     if (count === sent) await begin();
     if (!entry.ended) await flush(true);
-    if (results) this.#nextLabel += count;
-    this.#unjoined.push({ task: source.task, revive: source.revive, end: this.#nextLabel });
   }
 
   /** The results of these spawns. That of a sibling has no index. */
@@ -227,10 +280,10 @@ export class Children {
       const { child, value = null, typed, siblings = 0 } = readObject(body) ?? {};
       const [, digits, isSibling] = (typeof child === "string" && /^(\d+)(\+?)$/.exec(child)) || [];
       const label = Number(digits);
-      const spawn = label >= this.#joined.label && spawns.find(({ end }) => label < end);
+      const spawn = spawns.find(({ first, end }) => label >= first && label < end);
       if (!spawn || typeof siblings !== "number") continue;
       const result = revived(unwrap({ value, typed }), entry.revived && spawn.revive, "result");
-      yield { index: isSibling ? undefined : label - this.#joined.label, value: result, siblings };
+      yield { index: isSibling ? undefined : spawn.index + label - spawn.first, value: result, siblings };
     }
   }
 
@@ -239,31 +292,34 @@ export class Children {
     const { live, dead, removed, skipped } = this.log.saver.children;
     const hasChanged = live > 0 || dead + removed + skipped < (entry.bad ?? 0);
     const { failed = 0, excused = 0 } = entry;
-    if (failed === excused || !hasChanged || this.log.ahead.slice(1).some(({ call }) => call !== "step")) return false;
-    this.log.setAside();
+    if (failed === excused || !hasChanged) return false;
+    if (this.log.stored.entries.slice(this.log.cursor + 1).some(({ call }) => !["step", "send", "added"].includes(call)))
+      return false;
+    this.log.takeBack();
     entry.failed = entry.excused = entry.bad = entry.skipped = undefined;
     return true;
   }
 
-  /** The cluster judges. This run has read the results through the number `after`. */
-  async #judge(entry: Entry, after: number, found: JoinInput): Promise<void> {
+  /** The cluster judges. This run has read the results through the number `after`. Returns the counts for the entry. */
+  async #judge(after: number, found: JoinInput, before = this.#joined): Promise<Partial<Entry>> {
     const { saver } = this.log;
     const { live, dead, removed, skipped: now } = saver.children;
-    const join = { ...found, lost: entry.lost, badBefore: this.#joined.bad, skippedBefore: skippedAt(this.#joined, now) };
+    const join = { ...found, badBefore: before.bad, skippedBefore: skippedAt(before, now) };
     const isClean = after < AFTER_ALL && !(live || dead || removed || now || found.missing);
     const verdict = isClean ? { bad: 0, skipped: 0, failed: 0, excused: 0, error: "" } : await saver.verdict(after, join);
     if (!verdict) throw new Wait({ wait: 0 });
     if (verdict.error) throw new Reject(verdict.error);
     const [bad, skipped, failed, excused] = [verdict.bad, verdict.skipped, verdict.failed, verdict.excused].map(Number);
-    await this.log.save(Object.assign(entry, { bad, skipped, failed, excused: excused || undefined }));
+    return { bad, skipped, failed, excused: excused || undefined };
   }
+}
 
-  #newlySkipped(skipped = 0): number {
-    return Math.max(skipped - skippedAt(this.#joined, skipped), 0);
-  }
+function labelsOf({ sent = 0, unlabelled }: Entry): number {
+  return unlabelled ? 0 : sent;
+}
 
-  #pass({ through = 0, bad = 0, skipped }: Entry): void {
-    this.#joined = { label: this.#nextLabel, through, bad, skipped };
-    this.#unjoined = [];
-  }
+/** How many labels these spawns have. */
+function countOf(spawns: Spawned[]): number {
+  const { index = 0, first = 0, end = 0 } = spawns.at(-1) ?? {};
+  return index + end - first;
 }

@@ -1,10 +1,11 @@
 // Failure handlers. The cluster makes one job of the task NAME.on_failure for each death.
 
 import type { Item } from "../generated/api.js";
-import { savedSteps } from "./checkpoint.js";
 import { Reject } from "./endings.js";
-import { argumentsOf, BATCH } from "./items.js";
-import { type Revive, revived } from "./values.js";
+import { fitted } from "./fit.js";
+import { argumentsOf, BATCH, TYPED } from "./items.js";
+import { savedSteps } from "./stored.js";
+import type { Revive } from "./values.js";
 
 export const ON_FAILURE = ".on_failure";
 const CAUSES = { CAUSE_FAILED: "failed", CAUSE_EXPIRED: "expired", CAUSE_CANCELLED: "cancelled" } as const;
@@ -27,18 +28,18 @@ export interface Failure {
 /** The death that the job of a handler reports, and the dead job's arguments if they fit. */
 export async function readFailure<A>(
   item: Item,
-  { parse, revive }: { parse?(args: unknown): A; revive?: Revive },
+  archive: Uint8Array,
+  options: { parse?(args: unknown): A; revive?: Revive },
 ): Promise<[Failure, A | undefined]> {
   const { failure, headers } = item;
   if (!failure) throw new Reject("only the cluster can start a failure handler");
   let args: unknown = argumentsOf(item);
   try {
     if (args && headers[BATCH]) args = { ...args, results: [] };
-    args = revived(args, revive);
-    if (args && parse) args = await parse(args);
+    args &&= await fitted(args, options, headers[TYPED]);
   } catch {
     args = undefined;
   }
-  const { checkpoint, cause = "CAUSE_FAILED", ...death } = failure;
-  return [{ ...death, cause: CAUSES[cause] ?? "failed", steps: savedSteps(checkpoint) }, args as A | undefined];
+  const { checkpoint, archiveBytes: _, cause = "CAUSE_FAILED", ...death } = failure;
+  return [{ ...death, cause: CAUSES[cause] ?? "failed", steps: savedSteps(checkpoint, archive) }, args as A | undefined];
 }

@@ -2,7 +2,7 @@
 // and only the fields that both runs have. The order of keys, sets and maps does not count.
 
 import { types } from "node:util";
-import type { Entry } from "./checkpoint.js";
+import type { Entry } from "./entry.js";
 import { argumentsOf, cut, type Outgoing } from "./items.js";
 import { isPlain } from "./json.js";
 import { wrap } from "./values.js";

@@ -18,7 +18,7 @@ export const BATCH = "ftqueue-batch";
 export const TYPED = "ftqueue-typed";
 const TIME_ZONE = "ftqueue-time-zone";
 export const TOO_LARGE = "put large data into object storage, and send its name";
-const EVENT_OPTIONS = ["delay", "dueTime", "ttl", "priority", "key", "replace", "group", "headers"];
+const EVENT_OPTIONS = ["delay", "dueTime", "ttl", "priority", "key", "replace", "maxDelay", "group", "headers"];
 export const JOB_OPTIONS = ["queue", ...EVENT_OPTIONS];
 
 /** The options of one job, whose arguments are `A`. */
@@ -36,6 +36,8 @@ export interface JobOptions<A> {
   key?: string | ((args: A) => string);
   /** Debounce: it replaces the job that waits with its key, if that one has `replace` too. */
   replace?: boolean;
+  /** With `replace`: it is due at most this long after the send of the first job that it replaces: 1 ms to 366 days. */
+  maxDelay?: Duration;
   /** Groups take turns. By default a group runs one job at a time, in order. */
   group?: string | ((args: A) => string);
   /** Up to 16, with those of the library and of hooks. */
@@ -59,7 +61,9 @@ export function newItem<A>(args: A, options: JobOptions<A>, stored = args): Outg
   const { dueTime, priority, replace } = options;
   if (dueTime && !dueTime.toISOString) throw wrongType("dueTime", "a Date", dueTime);
   if (options.queue && typeof options.queue !== "string") throw wrongType("queue", "a string", options.queue);
-  const [delay, ttl] = (["delay", "ttl"] as const).map((it) => (options[it] === undefined ? undefined : millis(options[it], it)));
+  const [delay, ttl, maxDelay] = (["delay", "ttl", "maxDelay"] as const).map((it) =>
+    options[it] === undefined ? undefined : millis(options[it], it),
+  );
   const [key, group] = (["key", "group"] as const).map((option) => {
     const given = options[option];
     const name = typeof given === "function" ? given(args) : given;
@@ -71,7 +75,7 @@ export function newItem<A>(args: A, options: JobOptions<A>, stored = args): Outg
   for (const own of ["task", LABEL, BATCH, TYPED, TIME_ZONE]) delete headers[own];
   const { plain, typed } = pack(stored as Fields);
   if (typed) headers[TYPED] = typed;
-  return { body: write(plain), headers, delay, dueTime, ttl, priority, key, replace, group };
+  return { body: write(plain), headers, delay, dueTime, ttl, priority, key, replace, maxDelay, group };
 }
 
 /** Python fills in `{name}`, and a template literal in plain quotes looks the same. */

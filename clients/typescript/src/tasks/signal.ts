@@ -1,8 +1,9 @@
 // The values that a job can wait for.
 
 import { checkOptions } from "../client/settings.js";
-import type { Duration } from "../time.js";
+import { type Duration, millisLeft } from "../time.js";
 import { Reject } from "./endings.js";
+import { fitted } from "./fit.js";
 import { read, write } from "./json.js";
 import { type Revive, revived, wrap } from "./values.js";
 
@@ -21,6 +22,13 @@ export interface WaitOptions {
   /** Up to 366 days, from the first run that comes to this wait. Default: no limit. */
   timeout?: Duration;
 }
+
+export function timeoutOf(options: WaitOptions): number | undefined {
+  checkOptions(options, ["timeout"]);
+  return options.timeout === undefined ? undefined : millisLeft(options.timeout);
+}
+
+export type ValueOf<S> = S extends Signal<infer T> ? T : unknown;
 
 /** No signal has come in time. The function can catch this, and go on. Otherwise the job is dead, and a retry waits again. */
 export class WaitTimeout extends Reject {
@@ -45,8 +53,7 @@ export function asSignal<T>(signal: Signal<T> | string): Signal<T> {
 
 /** Throws if the JSON does not fit. */
 export function typedValue<T>({ options }: Signal<T>, plain: unknown): T {
-  const value = revived(plain, options.revive, "value");
-  return options.parse ? options.parse(value) : (value as T);
+  return fitted(revived(plain, options.revive, "value"), { parse: options.parse });
 }
 
 /** Throws unless the value arrives with its types. */

@@ -60,7 +60,7 @@ function textOf(value: unknown): string {
   return Buffer.from(write(pack({ value }))).toString();
 }
 
-function succeeds(trial: () => boolean | undefined): boolean {
+export function succeeds(trial: () => boolean | undefined): boolean {
   try {
     return trial() ?? true;
   } catch {

@@ -6,10 +6,10 @@ import { CallError } from "../client/errors.js";
 import { chosenName, sha256 } from "../client/names.js";
 import { checkOptions } from "../client/settings.js";
 import type { Item, NewItemInput, ScheduleInput } from "../generated/api.js";
-import { type Duration, LONGEST_DELAY, millis, millisLeft } from "../time.js";
+import { type Duration, HOUR, LONGEST_DELAY, millis, millisLeft } from "../time.js";
 import { asBatch } from "./batch.js";
 import { changeFlow } from "./change.js";
-import type { Inputs, Joined, JoinOptions, Source, SpawnOptions } from "./children.js";
+import type { Joined, JoinOptions, LazyInputs, Source, SpawnOptions } from "./children.js";
 import { Reject } from "./endings.js";
 import { type Failure, ON_FAILURE, readFailure } from "./failure.js";
 import type { Flow } from "./flow.js";
@@ -28,7 +28,7 @@ import {
 import { type JobRef, type ResultOptions, resultOf, type Status, statusOf, type Target, targetOf } from "./results.js";
 import type { Sender } from "./sender.js";
 import { prepared, refuseMistakes, store } from "./sending.js";
-import { asSignal, bodyOf, type Signal, type WaitOptions } from "./signal.js";
+import { asSignal, bodyOf, type Signal, timeoutOf, type ValueOf, type WaitOptions } from "./signal.js";
 import { stripped } from "./strip.js";
 import { type Revive, revived } from "./values.js";
 
@@ -48,6 +48,10 @@ export type AnyTask = Task<any, any>;
 export interface TaskOptions<A> extends JobOptions<A> {
   /** A job is dead after this many attempts. A limit that was set on the queue holds too. */
   maxAttempts?: number;
+  /** The delay after its first failed attempt: 1 s to 12 h. It doubles with each further one. Default: its queue's. */
+  retryDelay?: Duration;
+  /** Where that doubling stops: 1 s to 12 h. If only one of both is set, the other is as in `app.queue`, or else 1 s or 10 minutes. */
+  maxRetryDelay?: Duration;
   /** Tasks of one queue with the same scope share their deduplication keys. It cannot be empty. Default: the task's name. */
   keyScope?: string;
   /** Its keys also skip sends while their jobs run, and for this long after a success: up to 366 days. A queue's `keepKeys` or `keyWindow` wins. */
@@ -66,7 +70,10 @@ export interface TaskOptions<A> extends JobOptions<A> {
   batch?: boolean;
   /** Further queues in which its batches can start any job, with the worker's permissions. */
   batchQueues?: readonly string[];
-  /** Checks the arguments at each send and before each attempt, such as a Zod schema's `parse`. Fields that it strips are not stored. */
+  /**
+   * Checks the arguments at each send and before each attempt, such as a Zod schema's `parse`. Fields that it strips are not stored.
+   * If it refuses unknown fields, a worker still ignores those that are empty.
+   */
   parse?: (args: unknown) => A;
   /** For arguments and results from other languages: fields with these names always get these types, at any depth. A result itself is named `result`. */
   revive?: Revive;
@@ -81,6 +88,8 @@ export interface TaskOptions<A> extends JobOptions<A> {
 
 const TASK_OPTIONS = [
   "maxAttempts",
+  "retryDelay",
+  "maxRetryDelay",
   "keyScope",
   "keepKeys",
   "keyWindow",
@@ -132,6 +141,10 @@ export class Task<A extends object, R = void> {
       throw new TypeError('revive takes "bigint" or "date" for each name');
     }
     for (const name of ["timeLimit", "keepResult"] as const) millis(options[name] ?? 0, name);
+    for (const name of ["retryDelay", "maxRetryDelay"] as const) {
+      const time = millis(options[name] ?? 1000, name);
+      if (time < 1000 || time > 12 * HOUR) throw new RangeError(`${name} is 1 s to 12 h`);
+    }
     for (const name of ["keepKeys", "keyWindow"] as const) {
       const time = millis(options[name] ?? 0, name);
       if (time > LONGEST_DELAY) throw new RangeError(`${name} can be up to 366 days`);
@@ -162,11 +175,11 @@ export class Task<A extends object, R = void> {
       }
       if (Buffer.byteLength(this.name + ON_FAILURE) > 100)
         throw new RangeError("with onFailure, a task's name can have 89 bytes");
-      this.failureTask = new Task<object, unknown>(this.#app, this.name + ON_FAILURE, this.queue, {
+      this.failureTask = new Task<Uint8Array, unknown>(this.#app, this.name + ON_FAILURE, this.queue, {
         timeLimit: this.options.timeLimit,
       });
       this.failureTask.isFailureTask = true;
-      this.failureTask.handle(async (_, job) => onFailure(...(await readFailure(job.item, this.options)), job));
+      this.failureTask.handle(async (archive, job) => onFailure(...(await readFailure(job.item, archive, this.options)), job));
     }
     this.handler = handler;
     return this;
@@ -186,7 +199,7 @@ export class Task<A extends object, R = void> {
   after<P extends object>(
     part: Task<P, A extends { results: readonly (infer V)[] } ? V : unknown>,
     inputs: Iterable<NoInfer<P>>,
-    { allowFailures = false, ...each }: JoinOptions & Omit<JobOptions<P>, "dueTime" | "replace"> = {},
+    { allowFailures = false, ...each }: JoinOptions & Omit<JobOptions<P>, "dueTime" | "replace" | "maxDelay"> = {},
   ): Pick<Task<Omit<A, "results">>, "send"> {
     if (!this.options.batch) throw new TypeError(`to follow other jobs, the task '${this.name}' needs { batch: true }`);
     const parts = Array.from(inputs, (args) => part.outgoing(args, each));
@@ -205,11 +218,11 @@ export class Task<A extends object, R = void> {
   schedule(
     cron: string,
     args: A,
-    options: Omit<JobOptions<A>, "delay" | "dueTime"> & { name?: string; timeZone?: string } = {},
+    options: Omit<JobOptions<A>, "delay" | "dueTime" | "maxDelay"> & { name?: string; timeZone?: string } = {},
   ): void {
     const { name = this.name, timeZone, ...rest } = options;
     const { queue, item } = this.outgoing(args, rest);
-    const { delay, dueTime, keepKey, keyWindow, onFailure, ...firing } = item;
+    const { delay, dueTime, maxDelay, keepKey, keyWindow, onFailure, ...firing } = item;
     this.#app.demandName(`the schedule '${name}'`);
     if (this.#app.schedules.some((other) => other.queue === queue && other.name === name)) {
       throw new TypeError(`the queue '${queue}' has a schedule '${name}' already: give this one another name`);
@@ -289,7 +302,9 @@ export class Task<A extends object, R = void> {
     checkOptions(options, JOB_OPTIONS);
     const stored = this.options.parse ? stripped(args, this.options.parse) : args;
     const given = Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
-    const defaults = options.dueTime ? { ...this.options, delay: undefined } : this.options;
+    const defaults = { ...this.options };
+    if (options.dueTime) defaults.delay = undefined;
+    if (options.replace === false) defaults.maxDelay = undefined;
     const all = { ...defaults, ...given, headers: { ...defaults.headers, ...options.headers } };
     const item = newItem(args, all, stored);
     item.headers.task = this.name;
@@ -377,7 +392,7 @@ export class Job {
     this.task = run.task?.name ?? "";
   }
 
-  /** Aborts at the time limit, a cancel, a lost lease or a forced stop, and once the job has left at a shutdown. Pass it to all that you await. */
+  /** Aborts at the time limit, a cancel, a lost lease or a forced stop, and once the job has left its worker, as for a wait. Pass it to all that you await. */
   get signal(): AbortSignal {
     return this.#run.signal;
   }
@@ -409,44 +424,69 @@ export class Job {
   }
 
   /**
-   * Runs the function and saves its value, so that later runs skip it. All values together can have 64 KiB of JSON.
-   * In a graceful shutdown, a job with a finished step leaves before its next one. That promise never settles, and `signal` aborts.
+   * Runs the function and saves its value, so that later runs skip it. The value can have 1 MiB of JSON.
+   *
+   * If it throws, another call runs only once that error is final: a `Reject`, or in the last attempt. Until then, that call ends the attempt.
+   * In a graceful shutdown, a job with a finished step leaves before its next one. Neither promise ever settles, and `signal` aborts.
    */
   step<T>(name: string, run: () => T | Promise<T>): Promise<T> {
     return this.#run.flow.step(name, run);
   }
 
-  /**
-   * Returns the value of the next signal with this name, also of one that came earlier. Throws `WaitTimeout`.
-   * To wait, it ends the function, which later runs again. That holds no worker.
-   */
-  waitFor<T = unknown>(signal: Signal<T> | string, options: WaitOptions = {}): Promise<T> {
-    checkOptions(options, ["timeout"]);
-    return this.#run.flow.waitFor(asSignal(signal), options.timeout === undefined ? undefined : millisLeft(options.timeout));
+  /** Sends a job now, exactly once, as a step with this name. It is no child: this job neither waits for it, nor ends it. */
+  send<A extends object, R>(name: string, task: Task<A, R>, args: NoInfer<A>, options: JobOptions<A> = {}): Promise<void> {
+    return this.#run.flow.send(name, () => task.outgoing(args, options, true));
   }
 
-  /** The caller that sent the signal which `waitFor` has last returned. Empty if the cluster has no callers file. */
+  /** Guards calls that a deploy inserts into a flow. It is false for exactly the jobs that had passed this point without it. */
+  added(name: string): boolean {
+    return this.#run.flow.added(name);
+  }
+
+  /**
+   * Returns the value of the next signal with this name, also of one that came earlier. Throws `WaitTimeout`.
+   * To wait, the job leaves its worker: the promise never settles, `signal` aborts, and the function later runs again.
+   */
+  waitFor<T = unknown>(signal: Signal<T> | string, options: WaitOptions = {}): Promise<T> {
+    return this.#run.flow.waitFor("wait", [asSignal(signal)], timeoutOf(options));
+  }
+
+  /** Like `waitFor`, for the first of 1 to 8 signals. The others stay for later waits. The first name identifies the call. */
+  waitForAny<S extends Signal<unknown> | string>(
+    signals: readonly S[],
+    options: WaitOptions = {},
+  ): Promise<{ name: string; value: ValueOf<S> }> {
+    return this.#run.flow.waitFor("any", signals.map(asSignal), timeoutOf(options));
+  }
+
+  /** The caller that sent the signal which a wait has last returned. Empty if the cluster has no callers file. */
   get signalSender(): string {
     return this.#run.hasFlow ? this.#run.flow.sender : "";
   }
 
   /** Waits for up to 366 days, like `waitFor`. */
   sleep(duration: Duration): Promise<void> {
-    return this.#run.flow.sleep(millisLeft(duration));
+    return this.#run.flow.sleep({ timeout: millisLeft(duration) });
   }
 
-  /** Starts a child for each input, exactly once. The inputs must be the same in each run. */
+  /** Sleeps until this time, which can be past, or up to 366 days ahead. Throws `RangeError` for an invalid date. */
+  sleepUntil(time: Date): Promise<void> {
+    if (Number.isNaN(+time)) throw new RangeError("sleepUntil needs a valid Date");
+    return this.#run.flow.sleep({ endTime: new Date(Math.max(+time, 1)) });
+  }
+
+  /** Starts a child for each input, exactly once. The inputs must be the same in each run that reads them. */
   spawn<A extends object, R>(
     name: string,
     task: Task<A, R>,
-    inputs: Inputs<NoInfer<A>>,
+    inputs: LazyInputs<NoInfer<A>>,
     options: SpawnOptions<A> = {},
   ): Promise<void> {
     return this.#run.flow.children.spawn(name, this.#source(task, inputs, options));
   }
 
   /**
-   * The results of the children since the last join, in order. To wait, it ends the function, which later runs again.
+   * The results of the children since the last join, in order. It waits like `waitFor`.
    * Their task gives the type, and its `revive` applies. With `allowFailures`, a child that has no result leaves `null`.
    * Without it, the job is dead if it reads the result of a child that was acked plainly or skipped for its key.
    */
@@ -463,7 +503,7 @@ export class Job {
   fold<A extends object, R, T>(
     name: string,
     task: Task<A, R>,
-    inputs: Inputs<NoInfer<A>>,
+    inputs: LazyInputs<NoInfer<A>>,
     initial: T,
     reduce: (value: T, result: R) => T,
     { allowFailures = false, ...options }: Omit<SpawnOptions<A>, "results"> & JoinOptions = {},
@@ -471,7 +511,7 @@ export class Job {
     return this.#run.flow.children.fold(name, this.#source(task, inputs, options), initial, reduce, allowFailures);
   }
 
-  #source<A extends object, R>(task: Task<A, R>, inputs: Inputs<A>, options: SpawnOptions<A>): Source<A> {
+  #source<A extends object, R>(task: Task<A, R>, inputs: LazyInputs<A>, options: SpawnOptions<A>): Source<A> {
     const { window, results, siblings, ...rest } = options;
     const encode = (args: A) => task.outgoing(args, rest, true);
     return { task: task.name, revive: task.options.revive, inputs, window, results, siblings, encode };

@@ -1,15 +1,27 @@
 import type { Item, NewResultInput } from "../generated/api.js";
 import { partsOf } from "../tasks/batch.js";
-import { OTHER_CODE } from "../tasks/checkpoint.js";
-import { Misfit, Reject, storable, Wait } from "../tasks/endings.js";
+import { Misfit, OTHER_CODE, Reject, storable, Wait } from "../tasks/endings.js";
+import { fitted } from "../tasks/fit.js";
 import { Flow } from "../tasks/flow.js";
-import { argumentsOf, BATCH, LABEL, MAX_BYTES, MAX_SAVED, type Outgoing, oneLine, Parcel, TOO_LARGE } from "../tasks/items.js";
+import {
+  argumentsOf,
+  BATCH,
+  LABEL,
+  MAX_BYTES,
+  MAX_SAVED,
+  type Outgoing,
+  oneLine,
+  Parcel,
+  TOO_LARGE,
+  TYPED,
+} from "../tasks/items.js";
 import { readObject, write } from "../tasks/json.js";
 import type { Registry } from "../tasks/registry.js";
 import { keptResult } from "../tasks/results.js";
+import { readArchive } from "../tasks/saver.js";
 import { prepared } from "../tasks/sending.js";
 import { type AnyTask, Job } from "../tasks/task.js";
-import { revived, wrap } from "../tasks/values.js";
+import { wrap } from "../tasks/values.js";
 import { after, millis } from "../time.js";
 import { quietPipes } from "./leftovers.js";
 import { tolerate } from "./rejections.js";
@@ -21,6 +33,7 @@ const STOPS = {
   lost: "stopped, because its lease was lost",
   cancelled: "stopped, because it was cancelled",
   limit: "stopped at its time limit",
+  left: "stopped, because the job has left its worker, and runs again later",
 };
 
 /** The reason of `job.signal`. */
@@ -57,14 +70,16 @@ export class Attempt {
   earlierLease?: bigint;
   /** Whether the job's function was called. */
   hasBegun = false;
+  /** The early part of its flow's log. */
+  archive?: Uint8Array;
   readonly #abort = new AbortController();
   #flow?: Flow;
   #siblings = 0;
   #hasEnded = false;
   #onStop?: () => void;
-  /** Set while the job's function runs. */
-  #abandon?: (wait: Wait) => void;
-  #left?: Wait;
+  /** One for each hook that runs, and then for the function. Each stops the wait for that code. */
+  readonly #abandons = new Set<(ending: unknown) => void>();
+  #left?: { ending: unknown };
   #limit = UNWATCHED;
   /** Set while the time limit runs. */
   #timer?: { due: number; cancel(): void };
@@ -139,11 +154,11 @@ export class Attempt {
     if (!this.#hasEnded) this.#onStop?.();
   }
 
-  leave(wait: Wait): Promise<never> {
-    // The attempt cannot end without a hook that makes a step.
-    if (!this.#abandon) throw wait;
-    this.#left = wait;
-    this.#abandon(wait);
+  leave(ending: unknown): Promise<never> {
+    this.#warnIfWaiting();
+    this.#left = { ending };
+    [...this.#abandons].at(-1)?.(ending);
+    // Nothing else refers to this promise, so the garbage collector takes the function that awaits it.
     return new Promise(() => {});
   }
 
@@ -191,7 +206,7 @@ export class Attempt {
       this.#timer?.cancel();
       for (const cancel of timers) cancel();
       // Its `finally` blocks never run, so this is its chance to clean up.
-      if (this.#left) this.#abortWith(Object.assign(new Stop("forced"), { cause: this.#left }));
+      if (this.#left) this.#abortWith(new Stop("left"));
     }
     // A function that returns because of its signal has not done its work.
     if (this.stopped) throw this.stopped;
@@ -215,19 +230,37 @@ export class Attempt {
       const cure = item.topic ? "or unsubscribe" : "and keep a renamed task's old name until its jobs are done";
       throw new Misfit(`this worker has no task ${what}: start a worker that has it, ${cure}`);
     }
+    if (item.saved?.archiveBytes) this.archive = await readArchive(this);
     const job = new Job(this);
     let inner: Promise<void> | undefined;
     const enter = async (depth: number): Promise<void> => {
-      const hook = this.app.hooks[depth];
-      if (hook) return void (await (hook.aroundJob ? hook.aroundJob(job, () => enter(depth + 1)) : enter(depth + 1)));
-      inner ??= this.#handle(task, job);
-      await inner.catch((error) => {
-        if (!(error instanceof Wait)) throw error;
-      });
+      const [hook, next] = [this.app.hooks[depth], () => enter(depth + 1)];
+      if (!hook) inner ??= this.#untilLeft(() => this.#handle(task, job));
+      await (hook ? this.#untilLeft(async () => (hook.aroundJob ? hook.aroundJob(job, next) : next())) : inner)?.catch(
+        (error) => {
+          // The job goes on later, so this is no failure for the hooks.
+          if (!this.#left || !(error instanceof Wait || error instanceof Misfit)) throw error;
+        },
+      );
     };
     await enter(0);
+    if (this.#left) throw this.#left.ending;
     if (!inner) throw new Error("a hook has not called next()");
     await inner;
+  }
+
+  /** Ends with this code, or once a call in it leaves. */
+  #untilLeft(run: () => Promise<unknown>): Promise<void> {
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    this.#abandons.add(reject);
+    run().then(() => resolve(), reject);
+    return promise.finally(() => this.#abandons.delete(reject));
+  }
+
+  /** A race that `onRace` cannot see shows only now. */
+  #warnIfWaiting(): void {
+    if (this.#left?.ending instanceof Wait && this.#left.ending.until)
+      this.warn("went on during a wait, which does not count: await each call, and give waitFor a timeout in place of a timer");
   }
 
   async #handle(task: AnyTask, job: Job): Promise<void> {
@@ -235,28 +268,23 @@ export class Attempt {
     if (this.item.saved && !this.item.source) this.#flow = this.flow;
     try {
       // A failure handler reads the arguments itself, because it runs even if they do not fit.
-      const args = task.isFailureTask ? {} : await this.#arguments(task);
+      const args = await (task.isFailureTask ? readArchive(this, true) : this.#arguments(task));
       this.hasBegun = true;
-      const value = await new Promise((resolve, reject) => {
-        this.#abandon = reject;
-        Promise.resolve(task.handler?.(args, job)).then(resolve, reject);
-      }).finally(() => {
-        this.#abandon = undefined;
-      });
+      const value = await (async () => task.handler?.(args, job))().finally(() => this.#warnIfWaiting());
       await this.#flow?.returned();
       if (this.stopped) throw this.stopped;
       storable("the result", () => this.#keep(task, value));
     } catch (error) {
-      throw this.#flow ? await this.#flow.log.threw(error) : error;
+      throw this.#flow ? this.#flow.log.threw(error) : error;
     }
   }
 
   async #arguments({ options }: AnyTask): Promise<object> {
     const { body, headers } = this.item;
-    let args = argumentsOf(this.item);
+    const args = argumentsOf(this.item);
     if (!args) throw new Reject("the body is not a JSON object");
     if (headers[BATCH] && !this.item.topic) {
-      if (!options.batch) throw new Misfit("the job is a batch, but its task lacks { batch: true }", { lead: OTHER_CODE });
+      if (!options.batch) throw new Misfit(`${OTHER_CODE}the job is a batch, but its task lacks { batch: true }`);
       // The worker pushes with its own permissions. The sender can already push to this queue, and have it run any task.
       const queues = [(this.item.source ?? this.item).queue, ...(options.batchQueues ?? [])];
       const allows = (queue = "", name?: string) =>
@@ -266,11 +294,10 @@ export class Attempt {
       await this.flow.children.spawn(BATCH, { ...parts, revive });
       args.results = await this.flow.children.join(readObject(body)?.allow_failures === true);
     }
-    args = revived(args, options.revive) as typeof args;
     try {
-      return options.parse ? options.parse(args) : args;
+      return fitted(args, options, headers[TYPED]);
     } catch (cause) {
-      throw new Misfit("the arguments do not fit", { cause, lead: OTHER_CODE });
+      throw new Misfit(`${OTHER_CODE}the arguments do not fit`, { cause });
     }
   }
 

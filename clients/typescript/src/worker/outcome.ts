@@ -2,11 +2,10 @@
 
 import { inspect, types } from "node:util";
 import type { ReleaseRequest } from "../generated/api.js";
-import { OTHER_CODE } from "../tasks/checkpoint.js";
-import { causes, Misfit, Mistake, nextOffer, Reject, Retry, Snooze, Wait } from "../tasks/endings.js";
+import { causes, Misfit, Mistake, NoRoom, OTHER_CODE, Recovery, Reject, Retry, Snooze, Wait } from "../tasks/endings.js";
 import { cut, oneLine } from "../tasks/items.js";
 import type { Logger } from "../tasks/sender.js";
-import { LONGEST_DELAY, MINUTE } from "../time.js";
+import { clamp, DAY, LONGEST_DELAY, MINUTE, millis } from "../time.js";
 import { type Attempt, Stop } from "./attempt.js";
 
 // In bytes. With the separators they fit into a job's last error.
@@ -23,13 +22,10 @@ export function judge(attempt: Attempt, thrown: unknown, logger: Logger): Releas
   const delay = thrown instanceof Retry || thrown instanceof Snooze ? thrown.delay : undefined;
   if (delay && delay > LONGEST_DELAY)
     return judge(attempt, new Reject("a job can wait for up to 366 days", { cause: thrown }), logger);
-  if (thrown instanceof Mistake && !attempt.isSingle) {
-    // Each offer repeats what the function has done before that send, so they are rare.
-    const options = { lead: OTHER_CODE, delay: nextOffer(item) ? 10 * MINUTE : 0 };
-    return judge(attempt, new Misfit(thrown.message, options), logger);
-  }
   if (thrown instanceof Wait) {
-    log("info", "leaves before its next step, because its worker stops");
+    if (thrown instanceof Recovery)
+      log("warn", `goes on after the final error of step '${thrown.step}': ${describe(thrown.cause)}`);
+    else log("info", "leaves before its next step, because its worker stops");
     // It would otherwise wait for a second delivery of its rate.
     return { untried: true, notBegun: true };
   }
@@ -44,10 +40,17 @@ export function judge(attempt: Attempt, thrown: unknown, logger: Logger): Releas
     log("warn", `gave Retry '${thrown.message}' as its message: for a delay, write new Retry(message, { delay })`);
 
   const error = describe(thrown) + (attempt.running ? `; its function ${STILL_RUNS}` : "");
-  const offer = thrown instanceof Misfit && (thrown.delay ?? nextOffer(item));
-  if (offer) {
-    if (item.lastError !== thrown.lead + error) log("warn", `waits for another worker: ${error}`);
-    return { error: thrown.lead + error, delay: offer, untried: true, notBegun: !attempt.hasBegun };
+  if (thrown instanceof Misfit) {
+    const isFull = thrown instanceof NoRoom;
+    if (item.lastError !== error)
+      log("warn", `waits for ${isFull ? "space" : "another worker"}: ${error.replace(OTHER_CODE, "")}`);
+    return { error, misfit: isFull ? "MISFIT_ROOM" : "MISFIT_CODE" };
+  }
+  const isYoung = Date.now() < Math.max(Number(item.pushTime ?? 0), Number(item.dueTime ?? 0)) + DAY;
+  if (thrown instanceof Mistake && !attempt.isSingle && (isYoung || item.saved?.checkpoint?.length)) {
+    log("warn", `waits for another worker: ${error}`);
+    // Each offer repeats what the function has done before that send. So they must be rarer than those of a misfit.
+    return { error: OTHER_CODE + error, delay: 10 * MINUTE, untried: true };
   }
   const [ofTask, ofQueue] = [task?.options.maxAttempts || Infinity, item.maxAttempts || Infinity];
   const stop = thrown instanceof Stop ? thrown.why : undefined;
@@ -73,7 +76,16 @@ export function judge(attempt: Attempt, thrown: unknown, logger: Logger): Releas
   if (ending && attempt.followUps.count)
     log("warn", "sends none of its follow-ups, because it has failed: to act on a failure, use onFailure");
   log(thrown instanceof Retry && !ending ? "info" : "error", `failed: ${error}${ending}`, isFault(thrown) ? frames(thrown) : []);
-  return dead ? { error, dead } : { error, delay };
+  return dead ? { error, dead } : { error, delay: delay ?? backoff(attempt) };
+}
+
+/** The task's own delay before the next attempt. Without one, the cluster applies the queue's. */
+function backoff({ app, item, task }: Attempt): number | undefined {
+  const [own, ofQueue] = [task?.options, app.settings.get(item.queue)];
+  if (!own?.retryDelay && !own?.maxRetryDelay) return undefined;
+  const first = millis(own.retryDelay ?? ofQueue?.retryDelay ?? 1000);
+  const longest = millis(own.maxRetryDelay ?? ofQueue?.maxRetryDelay ?? 10 * MINUTE);
+  return clamp(first * 2 ** (item.attempts - 1), first, Math.max(longest, first));
 }
 
 /** Whether it suggests that the worker or its code is broken. */
@@ -114,7 +126,7 @@ export function readable(thrown: unknown): unknown {
 }
 
 function summary(error: unknown): string {
-  if (error instanceof Stop || error instanceof Misfit || error instanceof Reject) return error.message;
+  if ([Stop, Misfit, Mistake, Reject].some((kind) => error instanceof kind)) return (error as Error).message;
   return error instanceof Error || types.isNativeError(error) ? `${error.name}: ${error.message}` : inspect(error);
 }
 

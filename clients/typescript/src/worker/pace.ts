@@ -5,15 +5,11 @@ import type { Logger } from "../tasks/sender.js";
 const SUSPICIOUS = 3;
 const REMEMBERED = 30;
 const FIRST_PAUSE = 500;
-// The gap between the returns of jobs that were given back, and the longest delay that this causes.
-const SPACING = 10;
-const LONGEST_SPREAD = 600_000;
 
 /** Slows down a worker whose jobs keep failing. Failing is quicker than working, so it would take most jobs. */
 export class Pace {
   readonly #failed = new Set<string>();
   #since = 0;
-  #lastReturn = 0;
 
   constructor(
     private readonly longest: number,
@@ -27,17 +23,6 @@ export class Pace {
   /** Milliseconds until the next job can start. */
   get rest(): number {
     return Math.max(this.#since + this.pause - performance.now(), 0);
-  }
-
-  /**
-   * Lengthens the delay of a job that this worker cannot run, if there are many.
-   * They keep their places. If a backlog of them returned at once, the worker would never get past it.
-   */
-  spread(delay: number): number {
-    const now = performance.now();
-    const ahead = Math.min(Math.max(this.#lastReturn - now, 0) + SPACING, LONGEST_SPREAD);
-    this.#lastReturn = now + ahead;
-    return Math.max(delay, Math.ceil(ahead));
   }
 
   started(): void {

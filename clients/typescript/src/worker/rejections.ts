@@ -1,7 +1,7 @@
 // An abort rejects all calls that have the signal, also those that the job has not awaited yet.
 // It also makes streams and child processes emit `error`, which is thrown if nobody listens.
 // Node would end the process for that, and so a time limit or a cancel of one job would cost all others an attempt.
-// The same holds for the errors by which a flow waits or fails.
+// The same holds for the errors by which a flow fails.
 
 import { causes } from "../tasks/endings.js";
 

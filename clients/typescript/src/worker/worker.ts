@@ -6,7 +6,7 @@ import { CallError, is, isOutage, isWorkerOutage, lacksPlace } from "../client/e
 import { checkOptions } from "../client/settings.js";
 import type { Item } from "../generated/api.js";
 import { defaultQueues } from "../tasks/declare.js";
-import { causes, Reject, Retry, Wait } from "../tasks/endings.js";
+import { causes, Recovery, Reject, Retry, Wait } from "../tasks/endings.js";
 import { chunks, MAX_JOBS, MAX_QUEUES, oneLine } from "../tasks/items.js";
 import type { Registry } from "../tasks/registry.js";
 import { after, type Duration, MINUTE, millis, onAbort, within } from "../time.js";
@@ -456,12 +456,12 @@ export class Worker {
         hangsAgain && isFault(error) ? new Reject("it hung twice", { cause: error }) : error,
         this.app.logger,
       );
-      if (release?.untried && release.delay && !release.snooze) release.delay = this.#pace.spread(Number(release.delay));
       // Otherwise this worker's last Receive would get the job again.
       if (this.#isDraining) await within(WAIT, this.#receiving);
       if (release) await this.#settler.release([attempt], release);
       // The stack of a stop is only that of a timer.
-      if (release && !release.untried && !(error instanceof Stop)) this.#tracebacks.add(attempt.item, traceback(error));
+      if (release && !release.untried && !release.misfit && !(error instanceof Stop))
+        this.#tracebacks.add(attempt.item, traceback(error));
     } finally {
       this.#forget(attempt);
     }
@@ -495,12 +495,18 @@ export class Worker {
       this.#pace.succeeded();
       await this.#settler.succeed(attempt);
     } catch (error) {
+      if (error instanceof Recovery) {
+        // An error that the shutdown has caused is not final.
+        const excuse = await this.#excused(attempt, error.cause);
+        if (excuse !== error.cause) throw excuse;
+        await attempt.flow.log.recover(error);
+      }
       if (!(error instanceof Wait && error.until)) throw error;
       // Such a follow-up can be the very request for the signal.
       const name = error.until.waitFor?.name;
       if (name && attempt.followUps.count)
-        attempt.warn(`waits for '${name}', and sends its follow-ups only when it is done: to send a job now, use job.spawn`);
-      await attempt.flow.log.wait(error.until);
+        attempt.warn(`waits for '${name}', and sends its follow-ups only when it is done: to send a job now, use job.send`);
+      await attempt.flow.log.send("the wait", error.until);
     }
   }
 

@@ -1,6 +1,6 @@
 // The sample of the TypeScript package.
 
-import { appendFileSync, existsSync } from "node:fs";
+import { appendFileSync, existsSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { App, Reject, Retry, Snooze, WaitTimeout } from "../../../../clients/typescript/dist/index.js";
 
@@ -97,13 +97,84 @@ const handlers = {
     });
   },
   total: ({ results, plus }) => results.reduce((sum, n) => sum + n, plus),
-  async mistake({ kind }, job) {
-    for (const name of { twice: ["a", "a"], code: [isOpen() ? "new" : "old"] }[kind] ?? []) await job.step(name, () => 0);
-    await job.spawn("parts", tasks.square, [{ n: kind === "input" && isOpen() ? 1 : 0 }], { queue: "other" });
-    await job.join().catch((error) => {
-      if (kind !== "caught") throw error;
-    });
+  async mistake(_, job) {
+    for (const name of ["a", "a"]) await job.step(name, () => 0);
   },
+  play: (_, job) => play(job, JSON.parse(readFileSync("play.json", "utf8"))),
+};
+
+/** Makes these calls, and returns their outcomes. */
+async function play(job, calls = []) {
+  const outcomes = [];
+  for (const call of calls) {
+    const kind = Object.keys(players).find((it) => it in call);
+    outcomes.push(...(await players[kind](job, call)));
+  }
+  return outcomes;
+}
+
+/** Only a `parse` can tell which fields a task knows. */
+function onlyN({ n, ...others }) {
+  if (Object.keys(others).length) throw new TypeError(`unknown fields: ${Object.keys(others)}`);
+  return { n };
+}
+
+class Declined extends Error {}
+
+const players = {
+  async step(job, { step: name, size, fail, else: fallback, raise }) {
+    try {
+      const value = await job.step(name, () => {
+        note(`step:${name}`, job);
+        if (fail && !isOpen()) throw new (fail === "reject" ? Reject : Declined)("declined");
+        return size === undefined ? name : "x".repeat(size);
+      });
+      return [size === undefined ? value : value.length];
+    } catch (error) {
+      if (!fallback || !(error instanceof Declined || error instanceof Reject)) throw error;
+      const outcomes = await play(job, fallback);
+      if (raise) throw error;
+      return [error.message.includes("declined") ? "caught" : error.message, ...outcomes];
+    }
+  },
+  async steps(job, { steps }) {
+    let sum = 0;
+    for (let n = 0; n < steps; n++) sum += await job.step(`s${n}`, () => n);
+    return [sum];
+  },
+  sleep: (job, call) => job.sleep(call.sleep * 1000).then(() => []),
+  until: (job, { until }) => job.sleepUntil(new Date(until * 1000)).then(() => []),
+  async wait(job, { wait: names, timeout, swallow }) {
+    const options = { timeout: timeout && timeout * 1000 };
+    try {
+      if (names.length === 1) return [await job.waitFor(names[0], options)];
+      const { name, value } = await job.waitForAny(names, options);
+      return [[name, value]];
+    } catch (error) {
+      if (swallow) {
+        note("swallowed", job);
+        return play(job, swallow);
+      }
+      if (error instanceof WaitTimeout) return ["timeout"];
+      throw error;
+    }
+  },
+  async loop(job, { loop }) {
+    let count = 0;
+    while ((await job.waitFor(loop)) !== "end") count++;
+    return [count];
+  },
+  added: (job, call) => play(job, job.added(call.added) ? call.then : call.else),
+  async spawn(job, { spawn, count, queue, lazy }) {
+    const read = () => {
+      note("input", job);
+      return numbers(count);
+    };
+    await job.spawn(spawn, tasks.square, lazy ? read : numbers(count), { queue });
+    return [];
+  },
+  join: async (job) => [(await job.join()).reduce((sum, n) => sum + n, 0)],
+  send: (job, { send }) => job.send(send, tasks.square, { n: 3 }, { queue: "other" }).then(() => []),
 };
 
 for (const [name, handler] of Object.entries(handlers)) {
@@ -117,6 +188,7 @@ for (const [name, handler] of Object.entries(handlers)) {
     maxAttempts: Number(process.env.MAX_ATTEMPTS ?? 0),
     keepResult: setting("KEEP_RESULT"),
     batch: name === "total",
+    parse: name === "square" ? onlyN : undefined,
   });
 }
 const { TOPIC, TOPIC_QUEUE = "team.events" } = process.env;
