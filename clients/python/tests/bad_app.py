@@ -2,11 +2,13 @@
 
 import asyncio
 import contextlib
+import contextvars
 import ctypes
 import enum
 import fcntl
 import functools
 import hashlib
+import http.client
 import logging
 import multiprocessing
 import os
@@ -15,16 +17,14 @@ import re
 import resource
 import signal
 import socket
-import socketserver
 import sqlite3
-import struct
 import subprocess
 import sys
 import threading
 import time
 import urllib.request
 import weakref
-from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
+from concurrent.futures import ProcessPoolExecutor
 from datetime import datetime, timedelta, tzinfo
 from pathlib import Path
 
@@ -43,7 +43,6 @@ app = App(name="bad" if Path("changed").exists() else None)
 kept = []
 turn = threading.Lock()
 of_thread = threading.local()
-one_thread = ThreadPoolExecutor(1)
 pools, weak_pools = {}, weakref.WeakValueDictionary()
 
 
@@ -66,9 +65,11 @@ def locked(name):
 
 def with_lock(command, **options):
     """Only the command keeps the lock."""
-    process = subprocess.Popen(command, pass_fds=[lock := locked("lock")], **options)
-    os.close(lock)
-    process.wait()
+    lock = locked("lock")
+    try:
+        subprocess.run(command, pass_fds=[lock], check=True, **options)
+    finally:
+        os.close(lock)
 
 
 def sleep_with_lock():
@@ -99,16 +100,28 @@ def command(job):
 
 
 @app.task(time_limit=2)
-def orphan(job):
-    with_lock("sleep 600 &", shell=True, start_new_session=True)
+def piped_command(job):
+    """Its output wakes the thread, which then kills only the shell."""
+    with_lock("sleep 600 & while :; do echo; done", shell=True, capture_output=True)
+
+
+@app.task(time_limit=2)
+async def command_on_loop(job):
+    with_lock(["sleep", "600"])
+
+
+@app.task(time_limit=2)
+def own_process(job):
+    subprocess.Popen(["sleep", "600"], pass_fds=[lock := locked("lock")], start_new_session=True)
+    os.close(lock)
     wait_until("never")
 
 
 @app.task(time_limit=2)
 def thread(job):
     locked("lock")
-    threading.Thread(target=time.sleep, args=[600]).start()
-    wait_until("never")
+    (own := threading.Thread(target=time.sleep, args=[600])).start()
+    own.join()
 
 
 @app.task(time_limit=2)
@@ -136,23 +149,6 @@ def own_pool(job):
         calls[0].result()
 
 
-@app.task(time_limit=2)
-async def async_own_pool(job):
-    with ProcessPoolExecutor(1) as pool:
-        await asyncio.get_running_loop().run_in_executor(pool, time.sleep, 600)
-
-
-def render(page):
-    note("page", page)
-    time.sleep(600 if page else 0)
-
-
-@app.task
-def pages(job, per_process):
-    with multiprocessing.Pool(1, maxtasksperchild=per_process) as pool:
-        pool.map(render, range(8), chunksize=1)
-
-
 def hold(data):
     time.sleep(600)
 
@@ -162,35 +158,6 @@ def pool_map(job):
     # The idle process holds the lock of the pipe when it ends.
     with multiprocessing.Pool(2) as pool:
         pool.map(hold, [0])
-
-
-@app.task(time_limit=2)
-def pool_imap(job):
-    pool = multiprocessing.Pool(1)
-    try:
-        # These do not fit into the pipe.
-        list(pool.imap_unordered(hold, [bytes(100_000)] * 5))
-    finally:
-        pool.close()
-        pool.join()
-
-
-@app.task(time_limit=2)
-def pool_results(job):
-    pool = multiprocessing.Pool(1)
-    try:
-        # The process is most likely in the middle of a result when it ends.
-        for _ in pool.imap(bytes, [3_000_000] * 100_000):
-            pass
-    finally:
-        pool.terminate()
-        pool.join()
-
-
-@app.task(time_limit=2)
-async def async_pool_apply(job):
-    with multiprocessing.Pool(2) as pool:
-        await asyncio.to_thread(pool.apply, hold, [0])
 
 
 @app.task(time_limit=1, max_attempts=1)
@@ -235,6 +202,20 @@ def wait(job):
     time.sleep(600)
 
 
+app.task(wait.function, name="wait_once", time_limit=0.5, max_attempts=1)
+
+
+@app.task(time_limit=0.5)
+def wait_for_process(job):
+    note("process", (process := subprocess.Popen(["sleep", "600"])).pid)
+    process.wait()
+
+
+@app.task(time_limit=0.5)
+async def fill_pool(job):
+    await asyncio.gather(*(asyncio.to_thread(time.sleep, 600) for _ in range(32)))
+
+
 @app.task(time_limit=0.5)
 def burn(job):
     note("bad")
@@ -246,6 +227,8 @@ def burn(job):
 async def listen(job):
     note("bad")
     ours, _theirs = socket.socketpair()
+    with contextlib.suppress(ftqueue.JobStopped):
+        ours.recv(1)
     ours.recv(1)
 
 
@@ -254,50 +237,35 @@ async def async_neighbour(job):
     await asyncio.to_thread(neighbour.function, job)
 
 
-@app.task(time_limit=0.5)
-def fetch(job, port):
-    """Without a length, the end of the connection would look like that of the body."""
-    note("bad")
-    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://127.0.0.1:{port}") as response:
-        note("body", len(response.read()))
+def fetch(port):
+    urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://127.0.0.1:{port}").read()
 
 
-@app.task(time_limit=0.5)
-async def fetch_in_pool(job, port):
-    await asyncio.to_thread(fetch.function, job, port)
+@functools.cache
+def http_client(port):
+    """It keeps its connection alive from job to job, as an `httpx.Client` does."""
+    return http.client.HTTPConnection("127.0.0.1", port, timeout=80)
 
 
-@app.task(time_limit=0.5)
-async def fetch_on_loop(job, port):
-    fetch.function(job, port)
+@app.task(time_limit=1)
+def get(job, port):
+    http_client(port).request("GET", "/")
+    note("body", len(http_client(port).getresponse().read()))
 
 
-@app.task(time_limit=0.5)
-def fetch_twice(job, port):
-    with contextlib.suppress(ftqueue.JobStopped):
-        fetch.function(job, port)
-    fetch.function(job, port)
+@app.task(time_limit=1)
+async def get_in_pool(job, port):
+    await asyncio.to_thread(get.function, job, port)
+
+
+@app.task(time_limit=1)
+async def get_on_loop(job, port):
+    get.function(job, port)
 
 
 @functools.cache
 def connection(port):
     return socket.create_connection(("127.0.0.1", port))
-
-
-@functools.cache
-def connection_of_driver(port):
-    """As libpq, it connects in C."""
-    address = struct.pack("H", socket.AF_INET) + struct.pack("!H4s8x", port, socket.inet_aton("127.0.0.1"))
-    file = socket.socket().detach()
-    assert ctypes.CDLL(None).connect(file, address, len(address)) == 0
-    return file
-
-
-@app.task
-def query(job, port, in_c):
-    file = connection_of_driver(port) if in_c else connection(port).fileno()
-    note("reading")
-    note("read", ctypes.CDLL(None).read(file, ctypes.create_string_buffer(1), 1))
 
 
 @app.task
@@ -308,7 +276,7 @@ def book(job, entry, port=None, file="."):
     try:
         of_thread.ledger.execute("insert into entries values (?)", [entry])
         if port:
-            fetch.function(job, port)
+            fetch(port)
         wait_until(file)
         of_thread.ledger.commit()
     except Exception:
@@ -317,25 +285,19 @@ def book(job, entry, port=None, file="."):
 
 
 @app.task
-async def book_in_pool(job, entry, port=None):
-    await asyncio.get_running_loop().run_in_executor(one_thread, book.function, job, entry, port)
-
-
-@app.task
 async def book_on_loop(job, entry, port=None):
     book.function(job, entry, port)
 
 
-for each in (book, book_in_pool, book_on_loop):
+for each in (book, book_on_loop):
     app.task(each.function, name=f"{each.name}_briefly", time_limit=1)
 
 
 @app.task
-def read_shared(job, port, has_lock=False):
+def read_shared(job, port):
     shared = connection(port)
     note("reading")
-    with turn if has_lock else contextlib.nullcontext():
-        note("read", len(shared.recv(1)))
+    note("read", len(shared.recv(1)))
 
 
 @app.task(time_limit=0.5)
@@ -358,7 +320,6 @@ async def single_lock_in_pool(job):
 
 
 app.task(take_lock.function, name="single_lock", max_attempts=1)
-app.task(read_shared.function, name="read_shared_briefly", time_limit=0.5)
 
 
 @app.task(time_limit=2)
@@ -386,6 +347,34 @@ def browse_and_wait(job):
     time.sleep(600)
 
 
+@functools.cache
+def converter():
+    """Its thread has the context of the job that starts it. Without the GIL, every new thread does."""
+    orders = queue.SimpleQueue()
+
+    def serve():
+        while True:
+            answers = orders.get()
+            script = "echo converter $$ >>notes; until [ -e go ]; do sleep 0.05; done"
+            answers.put(subprocess.run(script, shell=True, check=False).returncode)
+
+    threading.Thread(target=contextvars.copy_context().run, args=[serve], daemon=True).start()
+    return orders
+
+
+@app.task
+def start_converter(job):
+    converter()
+    note("bad")
+    wait_until("never")
+
+
+@app.task(max_attempts=1)
+def convert(job):
+    converter().put(answers := queue.SimpleQueue())
+    note("exit", abs(answers.get()))
+
+
 @app.task(max_attempts=1)
 def single_browse(job, file):
     neighbour.function(job, file)
@@ -402,28 +391,6 @@ def forget(job):
 
 
 @app.task(time_limit=1)
-async def with_helpers(job):
-    def flush():
-        while True:
-            time.sleep(1)
-
-    def read():
-        ours, _theirs = socket.socketpair()
-        ours.recv(1)
-
-    server = socketserver.TCPServer(("127.0.0.1", 0), socketserver.BaseRequestHandler)
-    for idle in (flush, server.serve_forever, lambda: queue.SimpleQueue().get(), lambda: threading.Event().wait()):
-        threading.Thread(target=idle, daemon=True).start()
-    threading.Thread(target=read, name="own", daemon=True).start()
-    # Its file makes it a library.
-    library = {"__name__": "pool", "asyncio": asyncio}
-    code = "async def ping(): await asyncio.sleep(600)\ndef start(): return asyncio.create_task(ping())"
-    exec(compile(code, Path(queue.__file__).with_name("pool.py"), "exec"), library)  # noqa: S102
-    kept.append(library["start"]())
-    await asyncio.sleep(600)
-
-
-@app.task(time_limit=1)
 def read_browser(job):
     try:
         browser().wait()
@@ -434,6 +401,13 @@ def read_browser(job):
 @app.task(time_limit=2)
 async def block(job, seconds):
     time.sleep(seconds)  # noqa: ASYNC251 - the mistake that is tested
+
+
+@app.task(time_limit=2)
+async def block_stubbornly(job, seconds):
+    with contextlib.suppress(ftqueue.JobStopped):
+        await block.function(job, seconds)
+    await block.function(job, seconds)
 
 
 @app.task
@@ -552,8 +526,6 @@ if Path("hasty").exists():
     local._HOPELESS = watch._STILL = 3
     # As by default, a supervisor's kill comes well before this.
     watch._BLOCKS_FOR_PROCESS = 15
-if Path("connect").exists():
-    connection(int(Path("connect").read_text()))
 if Path("changed").exists():
     app.task(pid.function, name="added", queue="other", cron="@yearly")
     del app.tasks["nap"]

@@ -40,72 +40,58 @@ def let_time_pass(site):
     until(lambda: len(site.noted("done")) >= before + 8)
 
 
-@pytest.mark.parametrize(
-    ("task", "flags"),
-    [(task, ()) for task in ("fetch", "fetch_in_pool", "fetch_on_loop", "fetch_twice")]
-    + [("fetch", ALONE), ("fetch_on_loop", ALONE)],
-)
-def test_a_stop_ends_the_connection_for_which_a_job_waits(site, peer, task, flags):
+@pytest.mark.parametrize("flags", [(), ALONE])
+@pytest.mark.parametrize("task", ["get", "get_in_pool", "get_on_loop"])
+def test_a_time_limit_holds_on_a_connection_that_jobs_share(site, peer, task, flags):
+    """The peer answers the first request. The second would wait for the client's own timeout of 80 s."""
     site.client.set_queue("default", max_attempts=1)
-    if flags == ALONE:
-        # Such a worker gives the job back at the end of its grace period, so that must have its real length.
-        (site.folder / "hasty").unlink()
     site.send("single")
-    with site.worker(*flags):
-        until(lambda: site.noted("neighbour"))
-        site.send(task, port=(port := peer.getsockname()[1]))
-        for _ in range(2 if task == "fetch_twice" else 1):
-            with peer.accept()[0] as accepted:
-                accepted.settimeout(TIMEOUT)
-                accepted.sendall(b"HTTP/1.0 200 OK\r\n\r\na part")
-                while accepted.recv(1000):
-                    pass
-        until(lambda: counts(site.client, "default")[3])
+    site.send(task, port=peer.getsockname()[1])
+    with site.worker(*flags), peer.accept()[0] as accepted:
+        accepted.settimeout(TIMEOUT)
+        accepted.recv(1000)
+        accepted.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok")
+        until(lambda: site.noted("body"))
+        stuck = site.send(task, port=peer.getsockname()[1])
+        accepted.recv(1000)
+        asked = time.monotonic()
+        until(lambda: site.client.get_item("default", id=stuck).state == "dead")
+        assert time.monotonic() < asked + 10
         site.touch("go")
         [(_, _, error)] = site.settle()
-    assert re.match(
-        rf"stopped at its time limit of 0.5 s, while it waited for 127.0.0.1 port {port} at .*bad_app", error
-    )
-    assert (site.noted("neighbour"), site.noted("done"), site.noted("body")) == ([1], [1], [])
+    where = "" if task == "get_on_loop" else r", but this still ran: thread .* called from \S+bad_app.py:\d+ in get"
+    assert re.fullmatch(f"stopped at its time limit of 1 s{where}", error)
+    assert (site.noted("neighbour"), site.noted("done"), site.noted("body")) == ([1], [1], [2])
 
 
-def test_later_jobs_do_not_get_a_cached_connection_that_a_stop_has_ended(site, peer):
+@pytest.mark.parametrize("flags", [(), ALONE])
+def test_a_time_limit_interrupts_a_command_that_blocks_the_event_loop(site, flags):
+    site.send("single")
+    site.send("command_on_loop")
+    with site.worker(*flags):
+        until(lambda: counts(site.client, "default")[3])
+        site.touch("go")
+        assert site.settle() == [("dead", 2, "stopped at its time limit of 2 s")]
+    assert len(site.noted("import")) == 1
+
+
+def test_a_stop_leaves_a_shared_connection_open_for_other_jobs(site, peer):
     site.client.set_queue("default", max_attempts=1)
-    # With the usual 5 s, the job ends before it counts as stuck.
-    (site.folder / "hasty").unlink()
-    site.send("neighbour")
-    site.send("read_shared_briefly", port=peer.getsockname()[1])
-    with site.worker(), peer.accept()[0]:
-        until(lambda: re.search("replacing process .*: a stop has ended a connection", site.log()))
+    cancelled = site.send("read_shared", port=peer.getsockname()[1])
+    with site.worker(), peer.accept()[0] as accepted:
+        until(lambda: site.noted("reading"))
         site.send("read_shared", port=peer.getsockname()[1])
-        with peer.accept()[0] as second:
-            second.sendall(b"x")
-            assert until(lambda: site.noted("read")) == [1]
-
-
-@pytest.mark.parametrize(("in_c", "flags"), [(True, ()), (True, ALONE), (False, ALONE)])
-def test_a_stop_leaves_open_the_connection_of_a_driver_in_c_or_of_an_earlier_job(site, peer, in_c, flags):
-    site.client.set_queue("default", max_attempts=1)
-    arguments = {"port": peer.getsockname()[1], "in_c": in_c}
-    site.send("neighbour")
-    earlier = [] if in_c else [site.send("query", group="in turn", **arguments)]
-    cancelled = site.send("query", group="in turn", **arguments)
-    with site.worker(*flags), peer.accept()[0] as accepted:
-        accepted.sendall(b"x" * len(earlier))
-        until(lambda: len(site.noted("reading")) > len(earlier))
+        until(lambda: len(site.noted("reading")) == 2)
         site.client.change_items("default", "cancel", [cancelled])
-        until(lambda: "does not stop" in site.log() or "connection ends" in site.log())
-        let_time_pass(site)
-        assert "connection ends" not in site.log()
+        until(lambda: "retiring process" in site.log())
         accepted.sendall(b"xx")
-        if flags == ALONE:
-            site.send("query", **arguments)
-            until(lambda: site.noted("read") == [1] * (len(earlier) + 1))
+        assert site.settle() == [("dead", 1, "cancelled")]
+    assert site.noted("read") == [1]
 
 
 @pytest.mark.parametrize(
     ("task", "flags"),
-    [("book", ()), ("book", ALONE), ("book", ("--concurrency", "1")), ("book_in_pool", ALONE), ("book_on_loop", ALONE)],
+    [("book", ()), ("book", ALONE), ("book", ("--concurrency", "1")), ("book_on_loop", ALONE)],
 )
 def test_no_later_job_commits_the_half_transaction_of_a_stopped_one(site, peer, task, flags):
     site.client.set_queue("default", max_attempts=1)
@@ -122,56 +108,31 @@ def test_no_later_job_commits_the_half_transaction_of_a_stopped_one(site, peer, 
     assert len(site.noted("import")) == (2 if "--concurrency" in flags else 1)
 
 
-def test_a_helper_that_is_spared_holds_up_neither_the_stopped_job_nor_its_group(site):
+def test_a_helper_that_a_stopped_job_has_started_serves_its_neighbours_and_holds_up_no_group(site):
     site.client.set_queue("default", max_attempts=1)
-    (site.folder / "hasty").unlink()
     site.send("single_browse", file="go")
     site.send("browse", group="ordered", file="never")
     site.send("pid", group="ordered")
     with site.worker():
-        until(lambda: site.noted("pid") or "does not stop" in site.log())
-        assert "does not stop" not in site.log()
+        until(lambda: site.noted("pid") and "retiring process" in site.log())
         [helper] = site.noted("browser")
         site.touch("go")
-        assert site.settle() == [("dead", 1, "stopped at its time limit of 1 s")]
+        [(_, _, error)] = site.settle()
+        assert error == f"stopped at its time limit of 1 s, but this still ran: process {helper} ('sleep')"
         until(lambda: not lives(helper))
 
 
-@pytest.mark.parametrize("how", ["socket", "lock", "import"])
-def test_a_stop_leaves_a_shared_connection_open(site, peer, how):
-    site.client.set_queue("default", max_attempts=1)
-    arguments = {"port": peer.getsockname()[1], "has_lock": how == "lock"}
-    if how == "import":
-        (site.folder / "connect").write_text(str(arguments["port"]))
+@pytest.mark.parametrize("group", ["", "ordered"])
+def test_a_kill_that_can_wait_spares_long_neighbours_and_the_probes_name_the_stuck_job(site, group):
+    site.client.set_queue("default", max_attempts=2, max_retry_delay=1)
     site.send("neighbour")
-    cancelled = site.send("read_shared", **arguments)
-    with site.worker(), peer.accept()[0] as accepted:
-        until(lambda: site.noted("reading"))
-        if how != "import":
-            site.send("read_shared", **arguments)
-            until(lambda: len(site.noted("reading")) == 2)
-        site.client.change_items("default", "cancel", [cancelled])
-        until(lambda: "does not stop" in site.log() or "connection ends" in site.log())
-        let_time_pass(site)
-        assert "connection ends" not in site.log()
-        accepted.sendall(b"xx")
-        site.touch("go")
-        assert site.settle() == [("dead", 1, "cancelled")]
-    assert site.noted("read") == ([] if how == "import" else [1])
-
-
-@pytest.mark.parametrize(("task", "group"), [("neighbour", ""), ("single", "ordered")])
-def test_a_kill_that_can_wait_spares_long_neighbours_and_the_probes_name_the_stuck_job(site, task, group):
-    site.send(task)
-    site.send("wait", group=group)
+    site.send("wait_once", group=group)
     with site.worker("--kill-after", "1", *HEALTH):
         until(lambda: "retiring process" in site.log() or "killing" in site.log())
-        until(lambda: not group or "not killed yet" in site.log() or "killing" in site.log())
         let_time_pass(site)
         assert "killing" not in site.log()
-        assert site.log().count("not killed yet, although a group waits for it: task 'single'") == bool(group)
         [pid] = site.noted("bad")
-        line = f"task 'wait', job 2 of queue 'default', attempt 1 does not stop in process {pid}"
+        line = f"task 'wait_once', job 2 of queue 'default', attempt 1 does not stop in process {pid}"
         assert ask(site, "/livez") == (200, f"ok\n{line}")
         # No child counts as able to take a job while it is late by a second.
         until(lambda: ask(site, "/readyz") == (200, f"ok\n{line}"))
@@ -181,7 +142,6 @@ def test_a_kill_that_can_wait_spares_long_neighbours_and_the_probes_name_the_stu
 
 
 def test_a_kill_frees_neighbours_that_wait_for_the_lock_of_a_stuck_job(site):
-    site.client.set_queue("default", max_attempts=2)
     site.send("take_lock")
     site.send("lock_and_wait")
     with site.worker("--kill-after", "1"):
@@ -215,7 +175,7 @@ def test_retired_children_stay_bounded_beside_jobs_with_a_single_attempt(site):
             site.send("wait", group=str(number))
             until(lambda number=number: site.log().count("does not stop") == number)
             let_time_pass(site)
-        assert list(map(lives, site.noted("import"))) == [True] * 3
+        assert list(map(lives, site.noted("import"))) == [True] * 2
         site.touch("go")
         assert [error for _, _, error in site.settle() if "time limit" not in error] == []
 
@@ -223,10 +183,10 @@ def test_retired_children_stay_bounded_beside_jobs_with_a_single_attempt(site):
 def test_the_oldest_retired_child_is_killed_once_the_worker_needs_the_slots(site):
     with site.worker("--max-retired", "1", "--kill-after", "1", "--concurrency", "4"):
         site.send("neighbour")
-        site.send("wait")
+        site.send("wait_once")
         until(lambda: "retiring process" in site.log())
         site.send("single")
-        site.send("wait", 2)
+        site.send("wait_once", 2)
         until(lambda: "the worker needs the slots" in site.log())
         first, second = site.noted("import")[:2]
         until(lambda: not lives(first))
@@ -268,22 +228,59 @@ def test_a_long_block_frees_its_neighbours_by_a_kill_and_then_holds_only_its_own
 
 
 @pytest.mark.parametrize("task", ["wait", "to_thread"])
-def test_a_worker_without_a_supervisor_ends_once_jobs_that_do_not_stop_have_all_slots(site, task, capfd):
+def test_a_worker_without_a_supervisor_ends_once_its_only_slot_is_stuck(site, task, capfd):
     site.send(task)
     with site.worker(*ALONE, "--concurrency", "1") as worker:
         assert worker.wait(TIMEOUT) == 1
-    assert re.search(rf"error: jobs that do not stop have all slots.*'{task}'.*bad_app.py:\d+", capfd.readouterr().err)
+    assert re.search(rf"error: too many jobs do not stop.*'{task}'.*bad_app.py:\d+", capfd.readouterr().err)
     assert [attempts for _, attempts, _ in site.left()] == [1]
+
+
+def test_a_worker_without_a_supervisor_retires_after_its_healthy_job_and_ends_what_is_left(site):
+    """With two slots, it carries four stuck jobs."""
+    site.client.set_queue("default", max_attempts=1)
+    site.send("single")
+    site.send("wait_once", 4)
+    site.send("wait_for_process")
+    with site.worker(*ALONE, "--concurrency", "2", *HEALTH) as worker:
+        until(lambda: counts(site.client, "default")[3] == 5)
+        late = site.send("pid")
+        assert (ask(site, "/readyz")[0], ask(site, "/livez")[0]) == (503, 200)
+        site.touch("go")
+        assert worker.wait(TIMEOUT) == 1
+    [process] = site.noted("process")
+    until(lambda: not lives(process))
+    assert (site.noted("done"), site.client.get_item("default", id=late).attempts) == ([1], 0)
+
+
+def test_the_attempts_of_one_stuck_job_end_no_worker_without_a_supervisor(site):
+    site.client.set_queue("default", max_attempts=6, max_retry_delay=1)
+    site.send("wait")
+    with site.worker(*ALONE, "--concurrency", "2"):
+        assert [attempts for _, attempts, _ in site.settle()] == [6]
+        site.send("neighbour", 2)
+        until(lambda: len(site.noted("neighbour")) == 2)
+
+
+def test_stuck_calls_leave_the_pool_of_to_thread_to_other_jobs(site):
+    site.client.set_queue("default", max_attempts=1)
+    site.send("fill_pool")
+    with site.worker(*ALONE):
+        site.settle()
+        site.send("async_neighbour")
+        until(lambda: site.noted("neighbour"))
 
 
 def test_a_worker_without_a_supervisor_ends_if_a_job_blocks_it_long_past_its_time_limit(site):
     site.send("nap")
-    site.send("block", seconds=600)
+    site.send("block_stubbornly", seconds=600)
     began = time.monotonic()
     with site.worker(*ALONE) as worker:
         assert worker.wait(TIMEOUT) == 1
     assert time.monotonic() > began + 15
-    assert re.search(r"the worker ends: task 'block', .* after its time limit at \S+bad_app.py:\d+", site.log())
+    assert re.search(
+        r"the worker ends: task 'block_stubbornly', .* after its time limit at \S+bad_app.py:\d+", site.log()
+    )
 
 
 @pytest.mark.parametrize("flags", [(), ALONE])

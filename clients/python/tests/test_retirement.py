@@ -4,6 +4,7 @@ import contextvars
 import os
 import re
 import signal
+import socket
 import sqlite3
 import time
 from pathlib import Path
@@ -15,7 +16,7 @@ from test_supervisor import Site, lives
 import ftqueue
 
 pytestmark = pytest.mark.ftqueue(replicas=1)
-KILLED = "stopped at its time limit of 0.5 s, by killing its process"
+LEFT = r"stopped at its time limit of 0.5 s, but this still ran: thread 'ftqueue-job-\d' at \S+bad_app.py:\d+ in wait"
 SPARED = "its process was killed to stop another job"
 
 
@@ -27,22 +28,39 @@ def site(client, tmp_path):
 
 
 def test_a_retired_child_ends_after_its_neighbours_and_its_stop_hooks(site):
+    site.client.set_queue("default", max_attempts=1)
     site.send("single")
     stuck = site.send("wait")
     with site.worker("--concurrency", "2"):
         until(lambda: "retiring process" in site.log())
-        # The stuck job takes no slot from other jobs, and keeps its lease.
+        # The stuck job takes no slot from other jobs.
         site.send("pid")
         assert until(lambda: site.noted("pid")) == site.noted("import")[1:]
-        assert (site.client.get_item("default", id=stuck).state, len(site.noted("bad"))) == ("leased", 1)
+        until(lambda: site.client.get_item("default", id=stuck).state == "dead")
+        [retired] = site.noted("bad")
+        assert lives(retired)
         site.touch("go")
-        [retired, _] = until(lambda: len(site.noted("bad")) == 2 and site.noted("bad"))
-        assert not lives(retired) and site.noted("stopped") == [retired]
-    assert (site.noted("neighbour"), site.left()) == ([1], [("leased", 2, KILLED)])
+        until(lambda: not lives(retired))
+        assert site.noted("stopped") == [retired]
+        [(_, _, error)] = site.settle()
+    assert site.noted("neighbour") == [1] and re.fullmatch(LEFT, error)
     assert re.search(r"does not stop in process \d+: thread 'ftqueue-job-\d' at \S+bad_app.py:\d+ in wait", site.log())
 
 
+def test_a_retired_child_takes_jobs_again_if_its_stuck_job_ends(site):
+    site.client.set_queue("default", max_attempts=1)
+    site.send("single")
+    with socket.create_server(("127.0.0.1", 0)) as peer, site.worker():
+        site.send("get", port=peer.getsockname()[1])
+        with peer.accept()[0]:
+            until(lambda: "retiring process" in site.log())
+        until(lambda: "has ended after all" in site.log())
+        site.send("pid")
+        assert until(lambda: site.noted("pid")) == site.noted("import")[:1]
+
+
 def test_a_child_takes_jobs_until_its_replacement_has_loaded(site):
+    site.client.set_queue("default", max_attempts=1)
     site.send("wait")
     with site.worker():
         until(lambda: site.noted("bad"))
@@ -53,9 +71,10 @@ def test_a_child_takes_jobs_until_its_replacement_has_loaded(site):
 
 
 def test_a_child_without_a_replacement_takes_jobs_while_its_earlier_ones_run(site):
+    site.client.set_queue("default", max_attempts=1)
     site.touch("port")
     site.send("neighbour")
-    stuck = site.send("wait")
+    site.send("wait")
     with site.worker():
         until(lambda: "cannot load the application" in site.log())
         site.send("pid", 20)
@@ -66,7 +85,7 @@ def test_a_child_without_a_replacement_takes_jobs_while_its_earlier_ones_run(sit
         site.touch("go")
         until(lambda: "retiring process" in site.log())
         site.touch("later")
-        until(lambda: site.client.get_item("default", id=stuck).attempts == 2)
+        until(lambda: len(site.noted("import")) == 2)
     assert (site.noted("neighbour"), site.noted("done")) == ([1, 1], [1, 1])
 
 
@@ -83,26 +102,17 @@ def test_an_outage_past_the_limit_of_retired_children_restarts_no_healthy_job(si
         site.touch("go2")
         until(lambda: list(map(lives, site.noted("import"))) == [True, False, True])
         site.touch("go1")
-        assert site.settle() == [("dead", 1, KILLED)] * 2
+        assert [bool(re.fullmatch(LEFT, error)) for _, _, error in site.settle()] == [True] * 2
     assert (site.noted("neighbour"), site.noted("done")) == ([1, 1], [1, 1])
 
 
-def test_past_that_limit_a_child_takes_no_job_that_the_kill_would_soon_hit(site):
+def test_past_that_limit_the_attempts_of_one_job_take_one_slot(site):
+    site.client.set_queue("default", max_attempts=20, max_retry_delay=1)
     site.send("neighbour")
-    site.send("wait", group="ordered")
-    with site.worker("--max-retired", "0", "--kill-after", "30"):
-        until(lambda: "retiring process" in site.log() or "killing" in site.log())
-        assert re.findall("keeps its stuck jobs|retiring|killing", site.log()) == ["keeps its stuck jobs", "retiring"]
-
-
-def test_a_stopped_job_waits_for_its_own_daemon_and_for_no_helper(site):
-    site.client.set_queue("default", max_attempts=1)
-    site.send("with_helpers")
-    with site.worker():
-        until(lambda: "does not stop" in site.log())
-    assert re.search(
-        r"does not stop in process \d+: thread 'own' at [^;]+$", site.log().partition("WARNING|")[2].split("\n")[0]
-    )
+    stuck = site.send("wait")
+    with site.worker("--max-retired", "0"):
+        until(lambda: site.client.get_item("default", id=stuck).lease > 4)
+        assert len(site.noted("bad")) == 1
 
 
 def test_a_cached_helper_ends_with_its_child_and_forgotten_work_does_not(site):
@@ -121,8 +131,8 @@ def test_a_cached_helper_ends_with_its_child_and_forgotten_work_does_not(site):
             os.kill(left, signal.SIGKILL)
 
 
-@pytest.mark.parametrize("task", ["burn", "regex", "listen"])
-def test_what_burns_or_blocks_is_killed_at_once_and_makes_no_neighbour_a_suspect(site, task):
+@pytest.mark.parametrize("task", ["regex", "listen"])
+def test_what_blocks_is_killed_at_once_and_makes_no_neighbour_a_suspect(site, task):
     site.client.set_queue("default", max_attempts=5)
     site.send("neighbour")
     site.send("async_neighbour")
@@ -139,17 +149,15 @@ def test_a_second_signal_does_not_wait_for_a_retired_child(site):
     site.send("neighbour")
     site.send("wait")
     with site.worker() as worker:
-        until(lambda: "retiring process" in site.log())
+        until(lambda: counts(site.client, "default")[3])
         worker.terminate()
-        until(lambda: "waiting for 2 jobs" in site.log())
+        until(lambda: "waiting for 1 jobs" in site.log())
         # Signals within 1 s count as one.
         time.sleep(1)
         worker.terminate()
         assert worker.wait(TIMEOUT) == 0
-    assert [(attempts, error) for _, attempts, error in site.left()] == [
-        (0, "stopped, because its worker had to end"),
-        (1, KILLED),
-    ]
+    assert site.left()[0] == ("ready", 0, "stopped, because its worker had to end")
+    assert not any(map(lives, site.noted("import")))
 
 
 @pytest.mark.parametrize("has_hook", [True, False])
@@ -161,9 +169,10 @@ def test_later_jobs_have_their_helper_after_a_time_limit(site, has_hook):
     site.send("browse", file="never")
     with site.worker() as worker:
         dead = site.settle()
+        until(lambda: has_hook or not lives(site.noted("browser")[0]))
         site.send("browse")
         assert site.settle() == dead
-        until(lambda: list(map(lives, site.noted("browser"))) == ([True] if has_hook else [False, True]))
+        assert list(map(lives, site.noted("browser"))) == ([True] if has_hook else [False, True])
         worker.terminate()
         assert worker.wait(TIMEOUT) == 0
     until(lambda: not any(map(lives, site.noted("browser"))))
@@ -281,12 +290,11 @@ def test_a_cancel_spares_a_cached_helper_while_other_jobs_run(site):
         site.client.change_items("default", "cancel", [stuck])
         until(lambda: "retiring process" in site.log())
         [helper] = site.noted("browser")
-        until(lambda: not lives(own))
         assert lives(helper)
         # A later job gets another child, and so another helper.
         site.send("single_browse", file=".")
         until(lambda: len(site.noted("browser")) == 2)
         site.touch("go")
-        until(lambda: len(site.noted("done")) == 2 and not lives(helper))
+        until(lambda: len(site.noted("done")) == 2 and not lives(helper) and not lives(own))
         assert site.settle() == [("dead", 1, "cancelled")]
     assert len(site.noted("browser")) == 2

@@ -17,6 +17,7 @@ import ftqueue
 
 pytestmark = pytest.mark.ftqueue(replicas=1)
 KILLED = "stopped at its time limit of 2 s, by killing its process"
+LEFT = "stopped at its time limit of 2 s, but this still ran: "
 
 
 class Site:
@@ -62,25 +63,52 @@ def lives(pid):
     return False
 
 
-@pytest.mark.parametrize("task", ["regex", "thread", "to_thread"])
-def test_a_job_that_ignores_its_time_limit_ends_with_all_that_it_has_started(site, task):
-    site.touch("hasty")
+def test_a_job_that_holds_the_gil_past_its_time_limit_is_killed(site):
     site.send("neighbour", 3)
-    with site.worker("--kill-after", "1"):
+    with site.worker():
         until(lambda: len(site.noted("neighbour")) == 3)
-        site.send(task, group="ordered")
+        site.send("regex")
         until(lambda: counts(site.client, "default")[3])
         site.touch("go")
-        # An attempt that overlapped the one before would have failed on the lock.
         assert site.settle() == [("dead", 2, KILLED)]
     assert site.noted("done") == [1, 1, 1]
 
 
-@pytest.mark.parametrize("task", ["command", "orphan", "async_command", "stubborn_command"])
-def test_a_time_limit_ends_the_subprocesses_of_a_job_and_costs_no_child(site, task):
+@pytest.mark.parametrize(
+    ("task", "left"),
+    [("thread", "thread"), ("to_thread", "thread"), ("own_process", "process"), ("async_command", "process")]
+    + [("own_pool", "thread"), ("pool_map", "thread")],
+)
+def test_what_a_stopped_job_leaves_running_ends_with_its_child_before_the_retry(site, task, left):
+    site.touch("hasty")
+    site.send(task)
+    with site.worker("--concurrency", "1"):
+        # An attempt that overlapped the one before would have failed on the lock.
+        [(state, attempts, error)] = site.settle()
+        assert (state, attempts) == ("dead", 2) and error.startswith(LEFT + left)
+        assert not any(map(lives, site.noted("import")[:2]))
+
+
+@pytest.mark.parametrize("task", ["to_thread", "own_process", "async_command"])
+def test_a_worker_begins_no_retry_beside_work_that_the_earlier_attempt_has_left(site, task):
+    site.touch("hasty")
+    site.send("single")
+    stuck = site.send(task)
+    with site.worker():
+        until(lambda: (it := site.client.get_item("default", id=stuck)).lease > 4 or it.state == "dead")
+        assert site.log().count("attempt 2") == 0
+        site.touch("go")
+        [(_, attempts, error)] = site.settle()
+    assert attempts == 2 and error.startswith(LEFT)
+    assert site.noted("done") == [1]
+
+
+@pytest.mark.parametrize("flags", [(), ("--processes", "0")])
+@pytest.mark.parametrize("task", ["command", "piped_command", "stubborn_command"])
+def test_a_time_limit_ends_the_command_that_a_job_runs_and_costs_no_child(site, task, flags):
     site.send("neighbour")
     site.send(task)
-    with site.worker():
+    with site.worker(*flags):
         until(lambda: counts(site.client, "default")[3])
         site.touch("go")
         [(_, attempts, error)] = site.settle()
@@ -90,18 +118,21 @@ def test_a_time_limit_ends_the_subprocesses_of_a_job_and_costs_no_child(site, ta
     assert re.search(r"is stopped, so this ends too: .*process \d+ \('sleep'\)", site.log())
 
 
-@pytest.mark.parametrize(
-    "task", ["own_pool", "async_own_pool", "pool_map", "pool_imap", "pool_results", "async_pool_apply"]
-)
-def test_a_time_limit_ends_the_process_pool_that_a_job_has_made_for_itself(site, task):
-    site.send("neighbour")
-    site.send(task)
-    with site.worker():
-        until(lambda: counts(site.client, "default")[3] or "does not stop" in site.log())
-        assert "does not stop" not in site.log()
+@pytest.mark.parametrize("flags", [(), ("--processes", "0")])
+def test_a_stop_ends_no_subprocess_that_a_thread_of_the_job_has_started_for_another(site, flags):
+    site.touch("hasty")
+    starter = site.send("start_converter")
+    with site.worker(*flags):
+        until(lambda: site.noted("bad"))
+        site.send("convert")
+        [process] = until(lambda: site.noted("converter"))
+        site.client.change_items("default", "cancel", [starter])
+        # The stop is over once its retry begins, or its child is retired.
+        until(lambda: site.client.change_items("default", "retry", [starter]))
+        until(lambda: len(site.noted("bad")) == 2 or "retiring process" in site.log() or site.noted("exit"))
+        assert lives(process)
         site.touch("go")
-        assert site.settle() == [("dead", 2, "stopped at its time limit of 2 s")]
-    assert site.noted("neighbour") == [1]
+        assert until(lambda: site.noted("exit")) == [0]
 
 
 @pytest.mark.parametrize(("task", "where"), [("slow_import", "an import"), ("bare_acquire", "`acquire()`")])
@@ -111,17 +142,6 @@ def test_a_stop_that_can_harm_later_jobs_replaces_the_child(site, task, where):
         site.settle()
         assert f"was stopped in {where}" in site.log()
         until(lambda: len(site.noted("import")) == 2)
-
-
-@pytest.mark.parametrize("per_process", [None, 1])
-def test_the_multiprocessing_pool_of_a_cancelled_job_begins_no_more_work(site, per_process):
-    job = site.send("pages", per_process=per_process)
-    with site.worker():
-        until(lambda: site.noted("page") == [0, 1])
-        site.client.change_items("default", "cancel", [job])
-        until(lambda: "this ends too" in site.log())
-    assert "does not stop" not in site.log()
-    assert site.noted("page") == [0, 1]
 
 
 @pytest.mark.parametrize("is_weak", [False, True])
@@ -154,20 +174,17 @@ def test_no_attempt_overlaps_the_thread_that_a_failed_one_has_left(site):
     assert attempts == 2 and error.startswith("TimeoutError")
 
 
-def test_a_kill_waits_for_a_neighbour_with_a_single_attempt(site):
+def test_a_stuck_job_that_keeps_a_core_busy_restarts_no_neighbour_and_takes_no_second_core(site):
     site.touch("hasty")
-    site.send("single")
-    site.send("burn")
+    site.send("neighbour")
+    stuck = site.send("burn")
     with site.worker():
-        until(lambda: "retiring process" in site.log())
-        # Beside other jobs, the kill comes once it has computed for 2 s.
-        site.send("nap", 8, group="in turn")
-        until(lambda: len(site.noted("done")) == 8)
-        assert (site.left()[0][0], len(site.noted("bad"))) == ("leased", 1)
+        until(lambda: site.client.get_item("default", id=stuck).lease > 4 or len(site.noted("bad")) > 1)
+        [first] = site.noted("bad")
         site.touch("go")
         until(lambda: len(site.noted("bad")) == 2)
-        # The neighbour's ack is a call of its own.
-        assert until(lambda: len(left := site.left()) == 1 and left)[0][:2] == ("leased", 2)
+        assert not lives(first)
+    assert (site.noted("neighbour"), site.noted("done")) == ([1], [1])
 
 
 def test_a_worker_whose_new_child_hangs_is_not_ready(site):
@@ -188,10 +205,13 @@ def test_a_job_that_obeys_its_time_limit_costs_no_process(site):
     assert len(site.noted("import")) == 1
 
 
-@pytest.mark.parametrize(("seconds", "flags"), [(40, []), (3, []), (3, ["--processes", "0"])])
-def test_a_job_that_blocks_the_event_loop_fails_and_its_neighbours_do_not(site, seconds, flags):
+@pytest.mark.parametrize(
+    ("task", "seconds", "flags"),
+    [("block_stubbornly", 40, []), ("block", 2.5, []), ("block", 2.5, ["--processes", "0"])],
+)
+def test_a_job_that_blocks_the_event_loop_fails_and_its_neighbours_do_not(site, task, seconds, flags):
     site.send("nap", 3)
-    site.send("block", seconds=seconds)
+    site.send(task, seconds=seconds)
     site.send("nap", 3)
     with site.worker(*flags):
         [(state, attempts, error)] = site.settle()

@@ -37,17 +37,15 @@ def test_a_cancel_in_a_long_call_restarts_no_other_job(bench):
 
 # In the others, one time limit holds for all tasks, or no call can ignore a stop.
 @only("supervisor", "python")
-def test_a_job_that_waits_past_its_time_limit_restarts_no_other_and_is_retried_after_its_call(bench):
+def test_a_job_that_waits_past_its_time_limit_restarts_no_other_and_is_retried_without_waiting_for_its_call(bench):
     bench.set(max_attempts=2)
     neighbours = bench.send("patient", 3)
-    [stuck] = bench.send("listen", seconds=9)
+    [stuck] = bench.send("listen", seconds=600)
     bench.start(time_limit=1)
     bench.until("the log says where it waits", lambda: "does not stop" in bench.log())
     later = bench.send("sleep", 20)
     bench.until("later jobs are done", lambda: sorted(bench.done()) == later)
     bench.until("its retry begins", lambda: ("begin", stuck, 2) in bench.notes("begin"))
-    runs = [(note.what, note.attempt) for note in bench.notes("begin", "left") if note.id == stuck]
-    assert runs == [("begin", 1), ("left", 1), ("begin", 2)]
     bench.open()
     bench.until("the neighbours are done", lambda: set(neighbours) <= set(bench.done()))
     assert sorted(id for id in bench.begun() if id != stuck) == neighbours + later
@@ -62,35 +60,35 @@ def test_a_job_that_waits_for_a_silent_peer_frees_its_group_while_its_neighbours
     [behind] = bench.send("sleep", group="ordered")
     bench.start(time_limit=1)
     bench.until("its group goes on", lambda: behind in bench.done())
-    runs = [(note.what, note.attempt) for note in bench.notes("begin", "left") if note.id == stuck]
-    assert runs == [("begin", 1), ("left", 1), ("begin", 2), ("left", 2)]
+    assert [note.attempt for note in bench.notes("begin") if note.id == stuck] == [1, 2]
     bench.open()
     [dead] = bench.until_settled()
-    assert re.search(r"time limit of 1 s, while it waited for 127.0.0.1 port \d+ at .*tasks.py:", dead.last_error)
+    assert re.search(r"time limit of 1 s, but this still ran: thread .* at .*tasks.py:", dead.last_error)
     assert sorted(id for id in bench.begun() if id != stuck) == [*neighbours, behind]
 
 
 @only("supervisor", "python")
-def test_a_cancel_ends_a_job_that_waits_for_a_silent_peer(bench):
+def test_a_cancel_of_a_job_that_waits_for_a_silent_peer_frees_its_group(bench):
     [neighbour] = bench.send("patient")
-    [cancelled] = bench.send("call")
+    [cancelled] = bench.send("call", group="ordered")
+    [behind] = bench.send("sleep", group="ordered")
     bench.start()
     bench.until("both run", lambda: len(bench.begun()) == 2)
     bench.client.change_items(QUEUE, "cancel", [cancelled])
-    bench.until("its call ends", lambda: bench.notes("left"))
+    bench.until("its group goes on", bench.done)
     bench.open()
     bench.until_settled()
-    assert (bench.done(), sorted(bench.begun())) == ([neighbour], [neighbour, cancelled])
+    assert (bench.done(), sorted(bench.begun())) == ([behind, neighbour], [neighbour, cancelled, behind])
 
 
 # The others do not know which processes a job has started.
-@only("supervisor", "shell")
+@only("supervisor", "python", "shell")
 def test_a_time_limit_ends_the_subprocess_before_the_next_attempt(bench):
     bench.set(max_attempts=2)
     [id] = bench.send("command")
     bench.start(time_limit=2)
     [job] = bench.until_settled()
-    assert "time limit" in job.last_error and "killing its process" not in job.last_error
+    assert "time limit" in job.last_error and "still ran" not in job.last_error
     assert runs_in_turn(bench) == [(id, 1), (id, 2)]
 
 

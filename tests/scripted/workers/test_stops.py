@@ -116,7 +116,7 @@ def test_the_group_of_a_cancelled_job_goes_on_when_the_worker_has_stopped_it(ben
     assert [list(it.leases) for it in proxy.requests("Release")] == [[lease]]
 
 
-# Python's workers wait for the earlier attempt without a limit, and those of Rust and the shell end it.
+# Only these samples have a task that ignores its stop.
 @only("go", "typescript")
 def test_a_retry_right_after_a_cancel_begins_only_after_the_grace_period_of_the_earlier_attempt(bench):
     bench.set(lease=3600)

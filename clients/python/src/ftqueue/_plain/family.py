@@ -35,11 +35,15 @@ def kill(leader: int, supervisor: int) -> None:
         time.sleep(0.005)
 
 
-def descendants(pids: set[int], variable: str = "") -> set[int]:
-    """Those that live: these processes, those whose environment has this `NAME=VALUE`, and the descendants of both."""
-    living, entry = _living(), f"{variable}\0".encode()
-    found = {pid for pid in living if pid in pids or (variable and entry in _read(pid, "environ"))}
-    return _with_descendants(living, found)
+def descendants(pids: set[int]) -> set[int]:
+    """Those that live: these processes, and their descendants."""
+    living = _living()
+    return _with_descendants(living, pids & living.keys())
+
+
+def lives(pid: int) -> bool:
+    """True if the system does not show that."""
+    return sys.platform != "linux" or bool(_status(pid))
 
 
 def start_time(pid: int) -> int | None:

@@ -10,7 +10,7 @@ from .._tasks import outcome
 from .._tasks.job import Job
 from .._tasks.outcome import GiveBack
 from .._tasks.time_limit import reached
-from .messages import Ended, Stuck
+from .messages import Ended
 
 _FOR_ANOTHER = "its process was killed to stop another job"
 
@@ -23,9 +23,8 @@ class Attempt:
         deadline: By when it must begin.
         due: When it must stop, for the reason `why`.
         is_stopped: The supervisor has told it to stop, so `due` no longer follows its time limit.
-        stuck: Set once the child has said that its work goes on.
-        locked_since: Since when it waits for a lock without a break, beside a job that must stop.
-        is_culprit: It is known to block or burn its process.
+        locked_since: Since when it waits for a lock without a break, beside a stuck job.
+        is_culprit: It is known to block its process.
         has_returned: The child has sent all that its ack needs.
     """
 
@@ -35,7 +34,6 @@ class Attempt:
     due: float = math.inf
     why: str = ""
     is_stopped: bool = False
-    stuck: Stuck | None = None
     locked_since: float = math.inf
     is_culprit: bool = False
     has_returned: bool = False
@@ -56,21 +54,30 @@ class Attempt:
             self.result.set_result(back)
 
 
+@dataclass(eq=False)
+class StuckAttempt:
+    """An attempt that is over, although its work is not.
+
+    Attributes:
+        back: How it ends.
+        goes_on: It can still do work, so its retry must not run beside it.
+    """
+
+    attempt: Attempt
+    back: GiveBack
+    since: float = field(default_factory=time.monotonic)
+    goes_on: bool = True
+
+
 def judge(attempts: list[Attempt], code: int, *, is_killed: bool, is_blocked: bool) -> None:
     """Ends the attempts of a process that has ended. `is_blocked` says that it was killed because a job blocked it."""
     begun = [it for it in attempts if it.job._has_begun]
-    has_victims = is_killed and any(not it.stuck for it in begun)
     is_unclear = is_blocked and not any(it.is_culprit for it in begun)
     for attempt in attempts:
         job, why = attempt.job, f"{attempt.why}, by killing its process"
         is_overdue = attempt.due < time.monotonic()
-        if attempt.stuck and attempt.stuck.failure:
-            back = outcome.alone_next(attempt.stuck.failure) if has_victims else attempt.stuck.failure
-        elif not job._has_begun or attempt.why in (outcome.CANCELLED, outcome.FORCED, outcome.LOST):
+        if not job._has_begun or attempt.why in (outcome.CANCELLED, outcome.FORCED, outcome.LOST):
             back = outcome.stopped(job, attempt.why)
-        elif attempt.stuck:
-            # A job that only waits has harmed nobody, so it need not take turns with the suspects.
-            back = (outcome.ended_process if has_victims or attempt.is_culprit else outcome.failed)(job, why)
         elif not is_killed:
             why = f"its process {ending(code)}"
             is_alone = len(begun) == 1

@@ -19,7 +19,7 @@ from typing import Any
 from .. import _log_queue
 from .._logger import enable_again
 from .._plain import family
-from .._tasks import helpers, offshoots, remains, sockets, stop_signals
+from .._tasks import helpers, offshoots, remains, stacks, stop_signals
 from .._tasks.app import App
 from .._tasks.call import Call
 from .._tasks.job import Job
@@ -33,7 +33,6 @@ from .messages import Beat, Began, Blocker, Closed, Done, Ended, Exit, Leave, Lo
 log = logging.getLogger("ftqueue")
 # Seconds between two heartbeats.
 _BEAT = 0.25
-_LOSES_HELPER = "later jobs may need what ends with %r. Start helpers in app.on_start"
 
 
 def serve(load: Callable[[], App], options: WorkOptions, *, measures: bool) -> None:
@@ -68,7 +67,6 @@ def serve(load: Callable[[], App], options: WorkOptions, *, measures: bool) -> N
                 'put it and any sends under `if __name__ == "__main__":`'
             )
         App._as_child = None
-        offshoots.follow_all()
         await _Child(app, channel, began, measures, options | given).run()
         return True
 
@@ -99,41 +97,24 @@ class _Killable(Local):
         self._channel = channel
         self.is_leaving = False
 
-    def threads_to_stop(self) -> dict[int, list[int]]:
-        return {call.job.item.lease: [it.native_id or 0 for it in remains.threads(call)] for call in self.stopping}
-
-    def locked_jobs(self) -> list[int]:
-        """The leases of those whose threads all wait for a lock. It looks only while a stopped job can hold one."""
-        if not self.stopping:
-            return []
-        locked = sockets.locked_threads().keys()
-        threads = {call.job.item.lease: {it.native_id for it in call.lent_threads()} for call in self._running}
-        return [lease for lease, ids in threads.items() if ids and ids <= locked]
-
-    async def does_not_stop(self, call: Call, ending: asyncio.Task[None], failure: GiveBack | None) -> None:
-        """Keeps the job, so that no retry overlaps it. The supervisor decides when to kill this process."""
-        self._channel.send(Stuck(call.job.item.lease, failure, remains.describe(call), time.monotonic()))
-        await ending
-
-    def helpers_of(self, call: Call) -> set[int]:
-        if found := call.offshoots.processes.helpers() if call.offshoots.processes else set():
-            self._leave(call)
-        return found
-
-    async def has_stopped(self, call: Call) -> None:
-        if call.offshoots.processes and await call.offshoots.processes.has_ended_a_helper():
-            self._leave(call)
-        if self._threads.spoiled:
-            self._leave(call, f"%r was stopped {self._threads.spoiled}")
-
-    def has_cut(self) -> None:
-        self._channel.send(messages.Cut())
-
-    def _leave(self, call: Call, why: str = _LOSES_HELPER) -> None:
-        if not self.is_leaving:
+    def leave_if_spoiled(self) -> None:
+        if self._threads.spoiled and not self.is_leaving:
             self.is_leaving = True
-            log.warning("replacing process %d: %s", os.getpid(), why % call.job)
+            log.warning("replacing process %d: a job was stopped %s", os.getpid(), self._threads.spoiled)
             self._channel.send(Leave())
+
+    def beat(self) -> Beat:
+        stuck = {it.job.item.lease: remains.goes_on(it) for it in self._stuck.values()}
+        # A stuck job can hold a lock for ever.
+        return Beat(stuck, [it.job.item.lease for it in self._running if _is_locked_out(it)] if stuck else [])
+
+    def _has_left_work(self, call: Call) -> bool:
+        """This process can be replaced, so the job's subprocesses count too."""
+        return bool(call.offshoots.calls or call.offshoots.processes())
+
+
+def _is_locked_out(call: Call) -> bool:
+    return bool(threads := call.offshoots.lent_threads()) and all(map(stacks.waits_for_lock, threads))
 
 
 class _Child:
@@ -154,10 +135,11 @@ class _Child:
             self._channel.send(self._ready())
             loop.add_reader(self._channel.socket, self._read)
             while not self._exits.is_set():
-                self._channel.send(Beat(self._host.threads_to_stop(), self._host.locked_jobs()))
+                self._host.leave_if_spoiled()
+                self._channel.send(self._host.beat())
                 with contextlib.suppress(TimeoutError):
                     await asyncio.wait_for(self._exits.wait(), _BEAT)
-        if self._host.stopping:
+        if self._host.hung():
             self._channel.send(Closed())
             await loop.create_future()
         self._host.close()
@@ -169,7 +151,7 @@ class _Child:
             for name, it in app.tasks.items()
         }
         settings, takes_hangup = app.client._session.shared.settings, signal.getsignal(signal.SIGHUP) != signal.SIG_DFL
-        return Ready(settings, tasks, app._served(self._options), app._declared, self._options, takes_hangup)
+        return Ready(settings, tasks, app._queues(), app._declared, self._options, takes_hangup)
 
     def _handle_signals(self, loop: asyncio.AbstractEventLoop) -> None:
         """systemd signals all processes of a service, so a signal must not end the jobs."""
@@ -255,7 +237,10 @@ class _Child:
         job._on_move = lambda when: self._channel.send(messages.Due(lease, when))
         try:
             back = await self._host.run(job, stop, may_begin, on_return)
-            if back or (has_staged() and not has_told):
+            self._host.leave_if_spoiled()
+            if back and job._is_stuck:
+                self._channel.send(Stuck(lease, back))
+            elif back or (has_staged() and not has_told):
                 self._channel.send(ended(back, self._memory()))
             else:
                 if not self._done:

@@ -144,17 +144,10 @@ class Done:
 
 @dataclass
 class Stuck:
-    """The job's work goes on although it must stop. `Ended` follows if it ends after all.
-
-    Attributes:
-        failure: Set if the job had failed by itself.
-        remains: What goes on, for the log.
-    """
+    """In place of `Ended`: the attempt is over, but its work goes on. Each `Beat` lists it until that ends."""
 
     lease: int
-    failure: GiveBack | None
-    remains: str
-    since: float
+    back: GiveBack
 
 
 @dataclass
@@ -169,16 +162,12 @@ class Beat:
     """The child's event loop runs.
 
     Attributes:
-        threads: The system's ids of the threads of jobs that must stop, by lease.
-        locked: The leases of the jobs that wait for a lock, if any job must stop.
+        stuck: For the lease of each stuck job, whether it can still do work.
+        locked: The leases of the jobs that wait for a lock, if any job is stuck.
     """
 
-    threads: dict[int, list[int]]
+    stuck: dict[int, bool]
     locked: list[int]
-
-
-class Cut:
-    """A stop has ended a connection. The application may keep it, and never open another."""
 
 
 class Logged:

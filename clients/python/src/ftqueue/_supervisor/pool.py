@@ -69,17 +69,23 @@ class Pool:
     def slots(self) -> int:
         each, processes, children = self.concurrency, self._size.processes, self.children.all
         # A job that no child can take now is left to other workers.
-        free = sum(each - len(child.attempts) for child in self._takers())
+        free = sum(each - child.load() for child in self._takers())
         if self._aside:
             # The child in its place starts only when a job needs it.
             free += each * max(processes - len(self._regular()), 0)
-        stuck = sum(map(_without_slot, children))
-        healthy = sum(len(child.attempts) for child in children) - stuck
+        # The jobs that wait in a blocked child take no slot of the worker. The one that blocks it can be healthy.
+        waiting = sum(max(len(it.attempts) - 1, 0) for it in children if it.is_retired and _is_blocked(it))
+        healthy = sum(len(child.attempts) for child in children) - waiting
         # All suspects share one slot.
         suspects = len(self._suspects) + bool(self._aside and self._aside.attempts)
-        return min(healthy + free, self.capacity()) + stuck + max(suspects - 1, 0)
+        return min(healthy + free, self.capacity()) + waiting + max(suspects - 1, 0)
 
     def admits(self, item: Item) -> bool:
+        for child in self.children.all:
+            for it in child.stuck.values():
+                # The attempts of one job must not take all slots of a child that has no replacement.
+                if (it.goes_on or not child.is_retired) and _identity(it.attempt.job.item) == _identity(item):
+                    return False
         # No crash makes more suspects. Further ones are left to other workers.
         return not outcome.is_suspect(item) or len(self._suspects) < self.capacity()
 
@@ -164,8 +170,7 @@ class Pool:
         ]
 
     def _takers(self) -> list[Process]:
-        sound = [child for child in self._regular() if child.is_sound()]
-        return sorted(sound, key=lambda child: child.has_cut)[: self._size.processes]
+        return [child for child in self._regular() if child.listens()][: self._size.processes]
 
     def _must_stand_in(self, child: Process) -> bool:
         """Whether it must take jobs for a little longer, because its replacement is on the way or cannot start."""
@@ -173,15 +178,13 @@ class Pool:
             return False
         if self.children.failures and not self._stays_anyway(child):
             return False
-        sound = [it for it in self._regular() if it.is_sound()]
+        sound = [it for it in self._regular() if it.listens()]
         return child in sound and len(sound) <= self._size.processes
 
     def _stays_anyway(self, child: Process) -> bool:
-        """Whether it must still finish jobs from before one got stuck. Later ones must have time to end before the kill."""
-        if not child.stuck or self._is_late(child):
-            return False
+        """Whether it must still finish jobs from before one got stuck."""
         since = _stuck_since(child)
-        return any(not it.stuck and it.deadline - BEGIN_WITHIN < since for it in child.attempts.values())
+        return bool(child.stuck) and any(it.deadline - BEGIN_WITHIN < since for it in child.attempts.values())
 
     def _has_room(self) -> bool:
         """Whether another child can start. Retired ones have their own bound."""
@@ -197,13 +200,13 @@ class Pool:
                 troubled.append(child)
         troubled.sort(key=_stuck_since)
         for child in troubled:
-            others = len(child.attempts) - len(child.stuck)
+            others = len(child.attempts)
             if not child.is_retired and self._retires_now(child):
                 child.is_retired = True
                 log.info("retiring process %d: another takes over, while its %d other jobs finish", child.pid, others)
             if child.is_retired and not others:
                 child.exit()
-            elif not (child.is_retired or child.is_kept or self._can_retire(child)):
+            elif not (child.is_retired or child.is_kept or self._can_retire()):
                 child.is_kept = True
                 message = "process %d keeps its stuck jobs in its slots: the limit of %d is reached (--max-retired)"
                 log.warning(message, child.pid, self._size.max_retired)
@@ -222,7 +225,7 @@ class Pool:
             child.kill_for_block(f"{why} (--kill-after)")
         else:
             late = f"has not stopped within {self._size.kill_after:g} s (--kill-after)"
-            child.kill_for(child.stuck[0], f"{late}, and {why}")
+            child.kill_for(next(iter(child.stuck.values())).attempt, f"{late}, and {why}")
 
     def _is_locked_out(self, attempt: Attempt) -> bool:
         return attempt.locked_since + max(self._size.kill_after, _NOT_LIVE) < time.monotonic()
@@ -231,12 +234,10 @@ class Pool:
         """Empty while the kill can wait. It restarts the child's healthy jobs."""
         if child.is_ending or _stuck_since(child) + self._size.kill_after > time.monotonic():
             return ""
-        if _holds_group(child):
-            return "a group waits for it"
         if _is_blocked(child):
             if len(child.attempts) > 1 and child.silence() > self._size.kill_after:
                 return "its other jobs wait"
-        elif (healthy := child.healthy()) and all(map(self._is_locked_out, healthy)):
+        elif child.attempts and all(map(self._is_locked_out, child.attempts.values())):
             return "all other jobs there wait for a lock"
         is_short = any(self._is_crippled(it) and (child.is_retired or it is child) for it in troubled)
         return "the worker needs the slots" if is_short else ""
@@ -244,29 +245,22 @@ class Pool:
     def _is_crippled(self, child: Process) -> bool:
         """Whether it has lost most of its slots, and no other child can take over."""
         lost = self.concurrency - 1 if _is_blocked(child) else len(child.stuck)
-        return not (child.is_retired or child.is_ending or self._can_retire(child)) and 2 * lost >= self.concurrency
+        return not (child.is_retired or child.is_ending or self._can_retire()) and 2 * lost >= self.concurrency
 
     def _retires_now(self, child: Process) -> bool:
-        if not self._can_retire(child):
+        if not self._can_retire():
             # Without healthy jobs it ends at once, and so needs no place among the retired.
-            return len(child.stuck) == len(child.attempts)
+            return not child.attempts
         if not child.stuck:
             # With one slot, a job that blocks takes no more than its share.
             return self.concurrency > 1 or not child.attempts
         return len(child.stuck) >= self.concurrency or not self._must_stand_in(child)
 
-    def _can_retire(self, child: Process) -> bool:
-        """Past the limit it goes on, unless a kill would soon hit its new jobs. Each of the processes can add one for that."""
-        retired = sum(it.is_retired and not it.is_ending for it in self.children.all)
-        return retired < self._size.max_retired + self._size.processes * self._is_late(child)
-
-    def _is_late(self, child: Process) -> bool:
-        return _holds_group(child) and _stuck_since(child) + self._size.kill_after / 2 < time.monotonic()
+    def _can_retire(self) -> bool:
+        return sum(it.is_retired and not it.is_ending for it in self.children.all) < self._size.max_retired
 
     def _is_spent(self, child: Process) -> bool:
-        # If no second process can load the application, a mere doubt must not keep jobs from this one.
-        is_doubtful = child.has_cut and not (self.children.failures and child.attempts)
-        return is_doubtful or child.jobs_so_far >= (self._size.recycle_jobs or math.inf) or self._is_full(child)
+        return child.jobs_so_far >= (self._size.recycle_jobs or math.inf) or self._is_full(child)
 
     def _is_full(self, child: Process) -> bool:
         return child.memory >= (self._size.recycle_memory or math.inf)
@@ -277,8 +271,7 @@ class Pool:
             is_strict = self._is_full(child) or 1 in (self.concurrency, self._size.recycle_jobs)
             if is_strict or not self._must_stand_in(child):
                 peak = f", at {child.memory >> 20} MiB" if child.memory else ""
-                cut = ": a stop has ended a connection that the app may have cached" if child.has_cut else ""
-                log.info("replacing process %d after %d jobs%s%s", child.pid, child.jobs_so_far, peak, cut)
+                log.info("replacing process %d after %d jobs%s", child.pid, child.jobs_so_far, peak)
                 child.is_leaving = True
         if child.is_leaving and not child.attempts:
             child.exit()
@@ -295,18 +288,18 @@ class Pool:
         if not self._suspects:
             return
         regular = self._regular()
-        if not self._aside and (child := min(filter(Process.is_sound, regular), key=_load, default=None)):
+        if not self._aside and (child := min(filter(Process.listens, regular), key=Process.load, default=None)):
             is_spare = not child.attempts and (not self._ordinary or len(regular) > self._size.processes)
             # If no further process can start, the suspect waits until this one is empty.
             if is_spare or self.children.failures:
                 self._aside = child
-        if self._aside and not self._aside.attempts and self._aside.is_sound():
+        if self._aside and not self._aside.attempts and self._aside.listens():
             self._aside.take(self._suspects.pop(0))
             self._aside.send_jobs()
 
     def _place_ordinary(self) -> None:
         takers = self._takers()
-        while self._ordinary and takers and len((child := min(takers, key=_load)).attempts) < self.concurrency:
+        while self._ordinary and takers and (child := min(takers, key=Process.load)).load() < self.concurrency:
             child.take(self._ordinary.pop(0))
             if self._size.recycle_jobs:
                 self._recycle(child)
@@ -326,7 +319,7 @@ class Pool:
             needed = size.processes + bool(self._suspects and not children.is_starting())
         # After a failed start, the application may be one that cannot be loaded twice.
         if self.concurrency and not children.failures:
-            replaced = sum(bool(it.stuck and self._can_retire(it)) or self._is_spent(it) for it in regular)
+            replaced = sum(bool(it.stuck and self._can_retire()) or self._is_spent(it) for it in regular)
             if spares := max(replaced, bool(size.recycle_jobs or size.recycle_memory)):
                 needed = max(needed, size.processes + spares)
         # A child that ends can still hold a port or a lock that its replacement needs.
@@ -345,18 +338,8 @@ def _is_blocked(child: Process) -> bool:
 
 def _stuck_since(child: Process) -> float:
     """Or since when it is blocked."""
-    return min([time.monotonic() - child.silence(), *(it.stuck.since for it in child.stuck if it.stuck)])
+    return min([time.monotonic() - child.silence(), *(it.since for it in child.stuck.values())])
 
 
-def _holds_group(child: Process) -> bool:
-    """The lease of a cancelled job ends by itself."""
-    return any(it.job.item.group and not it.job.cancelled for it in child.stuck)
-
-
-def _without_slot(child: Process) -> int:
-    """How many of its jobs take no slot of the worker. One that blocks it can be healthy, and so keeps its slot."""
-    return max(len(child.stuck), len(child.attempts) - 1 if child.is_retired and _is_blocked(child) else 0)
-
-
-def _load(child: Process) -> int:
-    return len(child.attempts)
+def _identity(item: Item) -> tuple[str, int]:
+    return item.queue, item.id

@@ -1,4 +1,4 @@
-"""The supervisor's view of one child: its jobs, and whether one of them blocks or burns it."""
+"""The supervisor's view of one child: its jobs, and whether one of them blocks it."""
 
 import asyncio
 import contextlib
@@ -9,14 +9,13 @@ import socket
 import subprocess
 import threading
 import time
-from collections import Counter, deque
 from collections.abc import Callable
 
 from .._plain import family
 from .._tasks import outcome
 from .._tasks.host import GRACE
 from . import board, messages
-from .attempt import Attempt, ending, judge
+from .attempt import Attempt, StuckAttempt, ending, judge
 from .channel import Channel
 from .messages import Beat, Began, Blocker, Closed, Done, Ended, Exit, Leave, Logged, Ready, Run, Stop, Stuck
 
@@ -28,12 +27,8 @@ TROUBLE = 1.0
 # For a child to print its stacks, and to run its exit handlers.
 _DUMP = 0.3
 _EXIT = 30.0
-# For jobs with a single attempt to finish beside a job that burns their child.
-_REPRIEVE = 30.0
 # After this silence a child counts as blocked for long, and the log names its jobs.
 LONG_BLOCKED = 15.0
-# Jobs that must stop burn their child if their threads compute at so many of the last looks.
-_BURNS, _LOOKS = 15, 20
 
 
 class Process:
@@ -42,12 +37,11 @@ class Process:
     Attributes:
         ready: What it has said of the application, once it has loaded that.
         attempts: By lease.
-        stuck: Those of them that go on although they must stop, the oldest first.
+        stuck: Earlier ones whose work has not ended, by lease, the oldest first.
         is_retired: It gets no jobs while it has stuck ones or is blocked, and ends once it has no others.
         is_kept: The log has said that too many others are retired.
         is_spared: The log has said that its kill waits for a job with a single attempt.
         is_leaving: It gets no more jobs, and ends after those that it has.
-        has_cut: A stop has ended one of its connections, so later jobs are better off in another child.
         code: Its exit code, once it has ended and its jobs are judged; negative for a signal.
 
     Raises:
@@ -71,9 +65,9 @@ class Process:
         self.channel = Channel(ours)
         self.ready: Ready | None = None
         self.attempts: dict[int, Attempt] = {}
-        self.stuck: list[Attempt] = []
+        self.stuck: dict[int, StuckAttempt] = {}
         self.jobs_so_far = self.memory = self.logged = 0
-        self.is_leaving = self.is_retired = self.is_kept = self.is_spared = self.has_cut = False
+        self.is_leaving = self.is_retired = self.is_kept = self.is_spared = False
         self.code: int | None = None
         self._changed = changed
         self._unsent = Run([])
@@ -84,9 +78,6 @@ class Process:
         self.started = self._heard
         self._is_killed = self._is_blocked = self._is_forced = False
         self._killing = threading.Lock()
-        self._threads_to_stop: dict[int, list[int]] = {}
-        # For each look, the leases of those that computed.
-        self._computing: deque[list[int]] = deque(maxlen=_LOOKS)
         self._loop.add_reader(ours, self._read)
         # The channel does not tell, because a process that a job has forked keeps it open.
         threading.Thread(target=self._wait, name="ftqueue-child", daemon=True).start()
@@ -104,18 +95,16 @@ class Process:
         return time.monotonic() - self._heard if self.ready else 0
 
     def listens(self) -> bool:
+        """Whether a job would begin at once."""
         return bool(self.ready) and not self.is_ending and self.silence() < TROUBLE
 
-    def is_sound(self) -> bool:
-        """Whether a job would begin at once, and no kill is in sight."""
-        return self.listens() and not self._burner()
-
-    def healthy(self) -> list[Attempt]:
-        return [it for it in self.attempts.values() if not it.stuck]
+    def load(self) -> int:
+        """How many of its slots are taken."""
+        return len(self.attempts) + len(self.stuck)
 
     def single_attempts(self) -> list[Attempt]:
-        """The healthy jobs that a kill would end for good."""
-        return [it for it in self.healthy() if outcome.has_single_attempt(it.job)]
+        """The jobs that a kill would end for good."""
+        return [it for it in self.attempts.values() if outcome.has_single_attempt(it.job)]
 
     def take(self, attempt: Attempt) -> None:
         """`send_jobs` must follow in this turn of the loop."""
@@ -184,9 +173,11 @@ class Process:
             self._look_at(attempt)
             if not attempt.job._has_begun and attempt.deadline < now:
                 self.attempts.pop(lease).end(outcome.NOT_BEGUN)
-            elif not attempt.stuck and attempt.due + GRACE < now and self.silence() > 2 * TROUBLE:
+            elif attempt.due + GRACE < now and self.silence() > 2 * TROUBLE:
                 self._kill_blocked(attempt)
-        self._kill_if_burnt()
+        # A child that is ending takes their work with it, so a short wait keeps them from overlapping their retries.
+        if not self.is_ending:
+            self._end_stuck()
         if self._told_to_exit + (GRACE if self.stuck else _EXIT) < now:
             self.kill(dump=True)
         if self.silence() > LONG_BLOCKED and not self._has_warned and not self.is_ending:
@@ -194,7 +185,7 @@ class Process:
             log.warning("%s", self._block())
 
     def hung(self) -> list[str]:
-        stuck = [f"{it.job!r} does not stop in process {self.pid}" for it in self.stuck]
+        stuck = [f"{it.attempt.job!r} does not stop in process {self.pid}" for it in self.stuck.values()]
         return [*stuck, self._block()] if self.silence() > GRACE and not self.is_ending else stuck
 
     def _block(self) -> str:
@@ -205,9 +196,13 @@ class Process:
     def _end_returned(self) -> None:
         """`Done` travels through the child's event loop, which another job can block or end."""
         for lease, attempt in list(self.attempts.items()):
-            if not attempt.stuck and (attempt.has_returned or self._board.has_returned(lease)):
+            if attempt.has_returned or self._board.has_returned(lease):
                 self._look_at(attempt)
                 self.attempts.pop(lease).end(None)
+
+    def _end_stuck(self) -> None:
+        for it in self.stuck.values():
+            it.attempt.end(it.back)
 
     def _kill_blocked(self, overdue: Attempt) -> None:
         if self.is_ending:
@@ -219,24 +214,6 @@ class Process:
                 # A thread that only waits for the GIL wakes up now and then.
                 attempt.is_culprit = all(family.computes(self.pid, thread) for _ in range(3))
         self.kill_for(overdue, "cannot stop while a job blocks it")
-
-    def _kill_if_burnt(self) -> None:
-        if not self._threads_to_stop:
-            self._computing.clear()
-            return
-        threads = self._threads_to_stop.items()
-        self._computing.append([lease for lease, ids in threads if any(family.computes(self.pid, it) for it in ids)])
-        burner = self._burner()
-        if burner and burner.stuck:
-            burner.is_culprit = True
-            if not self.single_attempts() or burner.stuck.since + _REPRIEVE < time.monotonic():
-                self.kill_for(burner, "does not stop, and keeps a core busy")
-
-    def _burner(self) -> Attempt | None:
-        if len(self._computing) < _BURNS or sum(map(bool, self._computing)) < _BURNS:
-            return None
-        [(lease, _)] = Counter(lease for leases in self._computing for lease in leases).most_common(1)
-        return self.attempts.get(lease)
 
     def _read(self) -> None:
         heard = list(self.channel.receive())
@@ -263,12 +240,15 @@ class Process:
                     self._board.free(lease)
                     if attempt := self.attempts.pop(lease, None):
                         attempt.end(None)
-            case Beat(threads, locked):
-                self._threads_to_stop = threads
+            case Beat(stuck, locked):
+                for lease, it in list(self.stuck.items()):
+                    if lease in stuck:
+                        it.goes_on = stuck[lease]
+                    else:
+                        log.info("%r has ended after all", it.attempt.job)
+                        self.stuck.pop(lease).attempt.end(it.back)
                 for lease, each in self.attempts.items():
                     each.locked_since = min(each.locked_since, self._heard) if lease in locked else math.inf
-            case messages.Cut():
-                self.has_cut = True
             case Began(lease, limit) if attempt := self.attempts.get(lease):
                 attempt.begin(self._heard, limit)
             case messages.Stepped(lease) if attempt := self.attempts.get(lease):
@@ -280,9 +260,6 @@ class Process:
             case Ended(lease, back) if attempt := self.attempts.get(lease):
                 self.memory = message.memory
                 self._look_at(attempt)
-                if attempt.stuck:
-                    log.info("%r has ended after all", attempt.job)
-                    self.stuck.remove(attempt)
                 attempt.take_over(message)
                 self._board.free(lease)
                 self.attempts.pop(lease).end(back)
@@ -291,10 +268,11 @@ class Process:
                 attempt.has_returned = True
             case Ended(lease):
                 self._board.free(lease)
-            case Stuck(lease) if attempt := self.attempts.get(lease):
-                log.warning("%r does not stop in process %d: %s", attempt.job, self.pid, message.remains)
-                attempt.stuck = message
-                self.stuck.append(attempt)
+            case Stuck(lease, back) if attempt := self.attempts.pop(lease, None):
+                self._look_at(attempt)
+                self._board.free(lease)
+                attempt.job._is_stuck = True
+                self.stuck[lease] = StuckAttempt(attempt, back)
             case Blocker(lease) if self._is_blocked and (attempt := self.attempts.get(lease)):
                 attempt.is_culprit = True
             case Closed():
@@ -328,6 +306,10 @@ class Process:
             self._look_at(attempt)
         judge(list(self.attempts.values()), code, is_killed=self._is_killed, is_blocked=self._is_blocked)
         self.attempts.clear()
+        for it in self.stuck.values():
+            # Its work has ended, so a cancel need not wait.
+            it.attempt.job._is_stuck = False
+        self._end_stuck()
         self.stuck.clear()
         self.code = code
         self._changed()

@@ -8,7 +8,7 @@ import traceback
 from collections.abc import Coroutine
 from typing import Any
 
-from .offshoots import current_lease
+from .offshoots import LoopExecutor, current_lease
 
 log = logging.getLogger("ftqueue")
 
@@ -22,6 +22,7 @@ def run_past_exits(main: Coroutine[Any, Any, None]) -> None:
         # That refuses, unless a notebook has patched it.
         return asyncio.run(main)
     with asyncio.Runner() as runner:
+        runner.get_loop().set_default_executor(LoopExecutor())
         task = runner.get_loop().create_task(main)
 
         async def wait() -> None:

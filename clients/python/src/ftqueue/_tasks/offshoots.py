@@ -1,101 +1,78 @@
-"""Work that a job has started beside itself, as with `asyncio.to_thread`. Stopping the job does not stop that.
+"""Work that a job has started beside itself: subprocesses, and calls of `asyncio.to_thread`.
 
-Python does not record who has started what. So a worker wraps the calls that start work. Outside a job they do nothing more.
+Some of it can serve other jobs too, such as a cached browser, and nothing tells which. So it is only noted, and ends
+with the process. The one exception is the subprocess of `subprocess.run`, whose handle no other job can get.
 """
 
 import asyncio
-import concurrent.futures
 import contextvars
 import functools
-import multiprocessing.pool
-import multiprocessing.process
 import subprocess
 import sys
 import threading
+import traceback
 import weakref
 from collections.abc import Callable
+from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any
 
-from . import waits
-from .helpers import is_helper_task, is_helper_thread
-from .pools import Pools
-from .subprocesses import Subprocesses
+from .._plain import family
 
-# `env` is the next parameter of `Popen`.
-_BEFORE_ENV = 10
-_AUDITED = frozenset({"socket.connect", "subprocess.Popen", "os.system", "os.fork"})
+_STARTS_PROCESS = frozenset({"subprocess.Popen", "os.system", "os.fork"})
 
 
 class Offshoots:
-    """Those of the job with this lease, whose task is in `module`.
+    """Those of the job with this lease.
 
     Attributes:
-        processes: None until it has started one.
-        connections: The inodes of the sockets that it has connected from Python, by descriptor.
+        thread: Set while its plain function runs there.
+        calls: Its unfinished calls in the event loop's pool of threads.
+        command: The last process that this thread has started by `subprocess.run` or the like.
     """
 
-    def __init__(self, lease: int, module: str) -> None:
+    # How many processes have started outside any job's context, as in a pool's thread.
+    _strays = 0
+
+    def __init__(self, lease: int) -> None:
         self.lease = lease
-        self._package = module.partition(".")[0]
-        self.processes: Subprocesses | None = None
-        self.has_started_a_process = False
-        self.connections: dict[int, int | None] = {}
-        self._futures: set[Any] = set()
-        self._threads: set[weakref.ref[threading.Thread]] = set()
+        self.thread: threading.Thread | None = None
+        self.calls: set[Future[Any]] = set()
+        self.command: weakref.ref[subprocess.Popen[Any]] | None = None
         self._borrowed: set[threading.Thread] = set()
-        self._pools = Pools(lease)
-        # While it is held, no thread goes on from this job to another.
-        self.returning = threading.Lock()
+        # The handle of a running process outlives its last reference.
+        self._handles: set[weakref.ref[subprocess.Popen[Any]]] = set()
+        self._has_started_a_process, self._strays_before = False, Offshoots._strays
 
-    def any_works(self) -> bool:
-        """Leaves out threads, asyncio tasks and processes, which are often idle helpers that later jobs use too."""
-        return any(isinstance(future, concurrent.futures.Future) for future in self._futures.copy())
+    def may_have_started_a_process(self) -> bool:
+        return self._has_started_a_process or Offshoots._strays != self._strays_before
 
-    def any_runs(self, spared: set[int]) -> bool:
-        """Leaves out the processes in `spared`, and their descendants."""
-        return bool(self._futures or self.threads() or (self.processes and self.processes.may_run(spared)))
+    def lent_threads(self) -> list[threading.Thread]:
+        """The worker's threads that run its code now."""
+        return [*filter(None, [self.thread]), *self._borrowed.copy()]
 
-    def threads(self) -> list[threading.Thread]:
-        """Its own except helpers, and those of pools that work for it now."""
-        own = [thread for each in self._threads.copy() if (thread := each()) and thread.is_alive()]
-        return [*(it for it in own if not is_helper_thread(it, self._package)), *self.borrowed()]
+    def processes(self) -> set[int]:
+        """Those that it has started, and that still run. `poll` would take the exit code away from asyncio."""
+        handles = [it for each in self._handles.copy() if (it := each())]
+        return {it.pid for it in handles if it.pid and it.returncode is None and family.lives(it.pid)}
 
-    def borrowed(self) -> set[threading.Thread]:
-        """The threads of pools that work for it now."""
-        return self._borrowed.copy()
+    def _note_popen(self) -> None:
+        """The audit event has no handle, so this finds it on the stack of the calling thread."""
+        frames = [it for it, _ in traceback.walk_stack(sys._getframe()) if it.f_globals is vars(subprocess)]
+        if frames and (process := frames[0].f_locals.get("self")):
+            self._handles.add(weakref.ref(process, self._handles.discard))
+            # Another job's work can run in this job's context, as on a thread that has inherited it.
+            is_own = threading.current_thread() is self.thread
+            if is_own and any(it.f_code.co_name in ("run", "call") for it in frames):
+                self.command = weakref.ref(process)
 
-    def tasks(self) -> list[asyncio.Task[Any]]:
-        return [future for future in self._futures.copy() if isinstance(future, asyncio.Task)]
-
-    def adopt_pools(self) -> bool:
-        """Adds the processes of the pools that it has made only for itself. Returns whether there are any."""
-        found = self._pools.give_up()
-        for process in found:
-            self._subprocesses().add(process)
-        return bool(found)
-
-    def _run_in_pool(self, function: Callable[..., object], /, *args: object, **kwargs: object) -> object:
+    def _call(self, function: Callable[[], object]) -> object:
         self._borrowed.add(thread := threading.current_thread())
+        collect_in(self)
         try:
-            try:
-                collect_in(self)
-                return function(*args, **kwargs)
-            finally:
-                with self.returning:
-                    self._borrowed.discard(thread)
+            return function()
         finally:
-            # JobStopped can have interrupted the lines above.
-            self._borrowed.discard(thread)
             collect_in(None)
-
-    def _add_future(self, future: Any) -> Any:
-        self._futures.add(future)
-        future.add_done_callback(self._futures.discard)
-        return future
-
-    def _subprocesses(self) -> Subprocesses:
-        self.processes = self.processes or Subprocesses(self.lease)
-        return self.processes
+            self._borrowed.discard(thread)
 
 
 _current: contextvars.ContextVar[Offshoots | None] = contextvars.ContextVar("ftqueue_offshoots", default=None)
@@ -111,108 +88,40 @@ def current_lease() -> int | None:
     return offshoots.lease if (offshoots := _current.get()) else None
 
 
-@functools.cache
-def follow_pools() -> None:
-    """Follows calls in pools of threads or processes. Such a call is always work of the job that makes it."""
-    _follow(concurrent.futures.ThreadPoolExecutor, "submit", _submit_to_thread)
-    _follow(concurrent.futures.ProcessPoolExecutor, "submit", _submit_to_process)
+class LoopExecutor(ThreadPoolExecutor):
+    """The default executor of a worker's event loop. Cancelling a job does not end its calls here."""
+
+    def __init__(self) -> None:
+        super().__init__(thread_name_prefix="ftqueue-call")
+
+    def submit(self, fn: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Future[Any]:
+        if not (offshoots := _current.get()):
+            return super().submit(fn, *args, **kwargs)
+        future = super().submit(offshoots._call, functools.partial(fn, *args, **kwargs))
+        offshoots.calls.add(future)
+        future.add_done_callback(offshoots.calls.discard)
+        return future
+
+
+def follow() -> None:
+    """Call it on the event loop, before the first job. An executor that the application has chosen stays."""
+    _add_audit_hook()
+    loop = asyncio.get_running_loop()
+    executor = getattr(loop, "_default_executor", NotImplemented)
+    if executor is None or getattr(executor, "_thread_name_prefix", "") == "asyncio":
+        loop.set_default_executor(LoopExecutor())
 
 
 @functools.cache
-def follow_audit_events() -> None:
-    """Notes connections, and whether a job starts a process. A driver that connects in C, such as libpq, raises no event."""
-
-    def note(event: str, arguments: tuple[Any, ...]) -> None:
-        if event not in _AUDITED or not (offshoots := _current.get()):
+def _add_audit_hook() -> None:
+    def note(event: str, _: object) -> None:
+        if event not in _STARTS_PROCESS:
             return
-        if event != "socket.connect":
-            offshoots.has_started_a_process = True
-        elif sys.platform == "linux":
-            file = arguments[0].fileno()
-            offshoots.connections[file] = waits.socket_at(file)
+        if not (offshoots := _current.get()):
+            Offshoots._strays += 1
+            return
+        offshoots._has_started_a_process = True
+        if event == "subprocess.Popen":
+            offshoots._note_popen()
 
     sys.addaudithook(note)
-
-
-@functools.cache
-def follow_all() -> None:
-    """Also follows what can be a library's helper, and never end. So this is only for a process that can be replaced."""
-    _follow(asyncio.BaseEventLoop, "create_task", _create_task)
-    _follow(threading.Thread, "__init__", _make_thread)
-    _follow(threading.Thread, "start", _start_thread)
-    _follow(subprocess.Popen, "__init__", _open_process)
-    _follow(multiprocessing.process.BaseProcess, "start", _start_process)
-    _follow(concurrent.futures.ProcessPoolExecutor, "__init__", _make_pool)
-    _follow(multiprocessing.pool.Pool, "__init__", _make_pool)
-
-
-def _follow(owner: type, name: str, in_job: Callable[..., object]) -> None:
-    original = getattr(owner, name)
-
-    @functools.wraps(original)
-    def start(*args: object, **kwargs: object) -> object:
-        if (offshoots := _current.get()) is None:
-            return original(*args, **kwargs)
-        return in_job(offshoots, original, *args, **kwargs)
-
-    setattr(owner, name, start)
-
-
-def _submit(offshoots: Offshoots, submit: Any, /, *args: object, **kwargs: object) -> object:
-    # The threads and processes of a pool can serve other jobs too.
-    token = _current.set(None)
-    try:
-        return offshoots._add_future(submit(*args, **kwargs))
-    finally:
-        _current.reset(token)
-
-
-def _submit_to_thread(offshoots: Offshoots, submit: Any, pool: Any, call: Any, /, *args: Any, **kwargs: Any) -> object:
-    # A subclass can send the call to another interpreter.
-    if type(pool) is concurrent.futures.ThreadPoolExecutor:
-        call = functools.partial(offshoots._run_in_pool, call)
-    return _submit(offshoots, submit, pool, call, *args, **kwargs)
-
-
-def _submit_to_process(offshoots: Offshoots, submit: Any, pool: Any, /, *args: object, **kwargs: object) -> object:
-    offshoots._pools.use(pool)
-    # The pool starts its processes outside the job, or has them already.
-    offshoots.has_started_a_process = True
-    return _submit(offshoots, submit, pool, *args, **kwargs)
-
-
-def _make_pool(offshoots: Offshoots, make: Any, pool: Any, /, *args: object, **kwargs: object) -> None:
-    make(pool, *args, **kwargs)
-    if not isinstance(pool, multiprocessing.pool.ThreadPool):
-        offshoots._pools.add(pool)
-
-
-def _create_task(offshoots: Offshoots, create: Any, loop: object, /, coro: object, **kwargs: object) -> object:
-    is_helper = is_helper_task(coro, offshoots._package)
-    task = create(loop, coro, **kwargs)
-    return task if is_helper else offshoots._add_future(task)
-
-
-def _make_thread(_: Offshoots, make: Any, thread: Any, /, *args: object, **kwargs: object) -> None:
-    make(thread, *args, **kwargs)
-    # Jobs run on daemons, and a new thread inherits that. Only `True` then shows that its author has asked for it.
-    if thread.daemon and kwargs.get("daemon") is None:
-        thread.daemon = 1
-
-
-def _start_thread(offshoots: Offshoots, start: Any, thread: threading.Thread) -> None:
-    start(thread)
-    offshoots._threads.add(weakref.ref(thread, offshoots._threads.discard))
-
-
-def _open_process(offshoots: Offshoots, start: Any, process: object, /, *args: object, **kwargs: object) -> None:
-    processes = offshoots._subprocesses()
-    if len(args) <= _BEFORE_ENV:
-        kwargs["env"] = processes.marked(kwargs.get("env"))
-    start(process, *args, **kwargs)
-    processes.add(process)
-
-
-def _start_process(offshoots: Offshoots, start: Any, process: object) -> None:
-    start(process)
-    offshoots._subprocesses().add(process)

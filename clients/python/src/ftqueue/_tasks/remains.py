@@ -1,4 +1,4 @@
-"""What is left of a job that was stopped or has failed: how it is ended, and how the log names it."""
+"""What is left of a job that was stopped or has failed: the wait for its end, and how the log names it."""
 
 import asyncio
 import atexit
@@ -11,15 +11,13 @@ import signal
 import sys
 import threading
 import time
-import traceback
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
 
 from .._plain import family
 from . import tracebacks
 from .call import Call
 from .causes import free_frames
-from .helpers import library_folders
+from .stacks import place
 
 log = logging.getLogger("ftqueue")
 # Seconds between two looks.
@@ -27,28 +25,54 @@ _POLL = 0.1
 _MOST_NAMES = 5
 
 
+class Command:
+    """The `subprocess.run` in which a job waits, if any. Its thread sees the stop only once that process has ended.
+
+    Make it before the thread is stopped: `run` then kills the process alone, which makes its descendants orphans.
+    """
+
+    def __init__(self, call: Call) -> None:
+        self._job = call.job
+        process = call.offshoots.command and call.offshoots.command()
+        self._process = process if process and process.pid and process.returncode is None else None
+        # Each with the time of its start, because a later process can get the same id.
+        self._known = (
+            {it: family.start_time(it) for it in family.descendants({self._process.pid})} if self._process else {}
+        )
+
+    def living(self) -> set[int]:
+        known = {pid for pid, began in self._known.items() if family.start_time(pid) == began}
+        return family.descendants(known) if known else known
+
+    def terminate(self) -> None:
+        if living := self.living():
+            log.warning("%r is stopped, so this ends too: %s", self._job, listed([*map(family.name_of, living)]))
+            family.send_signal(living, signal.SIGTERM)
+        elif self._process:
+            self._process.terminate()
+
+    def kill(self) -> None:
+        if living := self.living():
+            family.send_signal(living, signal.SIGKILL)
+        elif self._process:
+            self._process.kill()
+
+
 async def end(
     call: Call,
     running: asyncio.Task[BaseException | None],
+    command: Command,
     patience: float,
-    helpers: set[int],
-    others_run: Callable[[], bool],
+    has_left_work: Callable[[Call], bool],
 ) -> None:
-    """Waits until nothing is left of a stopped job. Its processes get SIGTERM, and SIGKILL after `patience` seconds.
-
-    Those in `helpers` are spared while other jobs run. The job does not wait for them, because they end with their child.
-    """
-    spared = helpers if others_run() else set()
+    """Waits until nothing is left of a stopped job. Its command gets SIGTERM, and SIGKILL after `patience` seconds."""
     kill_at = time.monotonic() + patience
-    _signal(call, signal.SIGTERM, spared)
+    command.terminate()
     try:
-        while not running.done() or call.offshoots.any_runs(spared):
+        while not running.done() or has_left_work(call) or command.living():
             await (asyncio.sleep(_POLL) if running.done() else asyncio.wait([running], timeout=_POLL))
-            if spared and not others_run():
-                spared, kill_at = set(), time.monotonic() + patience
-                _signal(call, signal.SIGTERM, spared)
-            if call.offshoots.processes and time.monotonic() > kill_at:
-                _signal(call, signal.SIGKILL, spared)
+            if time.monotonic() > kill_at:
+                command.kill()
     finally:
         # A worker that ends leaves the job behind.
         running.cancel()
@@ -59,12 +83,6 @@ async def end(
         await _collect()
 
 
-def end_pools(call: Call, helpers: set[int]) -> None:
-    """Call it before a stopped job runs again: `with` would block the event loop until its pool's work is done."""
-    if call.offshoots.adopt_pools():
-        _signal(call, signal.SIGTERM, helpers)
-
-
 async def _collect() -> None:
     """A connection of an ended thread can be in a cycle, as SQLite's is, and keep its locks. Jobs that end together share this."""
     before = gc.get_stats()[-1]["collections"]
@@ -73,20 +91,26 @@ async def _collect() -> None:
         gc.collect()
 
 
-async def end_of_work(call: Call) -> None:
-    """Waits for the calls that a failed job has left in pools. It ends nothing."""
-    while call.offshoots.any_works():
+async def end_of_calls(call: Call) -> None:
+    """Waits for the calls that a failed job has left in the event loop's pool."""
+    while call.offshoots.calls:
         await asyncio.sleep(_POLL)
 
 
+def goes_on(call: Call) -> bool:
+    """Whether a stuck job can still do work. A thread that only waits in a call raises the stop when that returns."""
+    offshoots = call.offshoots
+    computes = (thread := offshoots.thread) and family.computes(os.getpid(), thread.native_id or 0)
+    return bool(computes or offshoots.calls or offshoots.processes())
+
+
 def abandon(calls: list[Call]) -> None:
-    """Keeps the threads of these calls from holding up the end of `asyncio.run`, and that of the program."""
-    if not (left := [it for call in calls for it in call.offshoots.threads()]):
-        return
-    asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor())
+    """Keeps these calls from holding up the end of the program, and ends their subprocesses with it."""
 
     def end_program() -> None:
-        if any(thread.is_alive() for thread in left):
+        if pids := {pid for call in calls for pid in call.offshoots.processes()}:
+            family.send_signal(pids | family.descendants(pids), getattr(signal, "SIGKILL", signal.SIGTERM))
+        if any(call.offshoots.lent_threads() for call in calls):
             atexit._run_exitfuncs()
             with contextlib.suppress(OSError, ValueError, AttributeError):
                 sys.stdout.flush()
@@ -96,31 +120,10 @@ def abandon(calls: list[Call]) -> None:
     threading._register_atexit(end_program)  # type: ignore[attr-defined]
 
 
-def threads(call: Call) -> list[threading.Thread]:
-    return [*filter(None, [call.thread]), *call.offshoots.threads()]
-
-
 def describe(call: Call) -> str:
     offshoots = call.offshoots
-    parts = [f"thread {thread.name!r}{place(thread)}" for thread in threads(call)]
-    parts += [f"asyncio task {getattr(it.get_coro(), '__qualname__', it.get_name())!r}" for it in offshoots.tasks()]
-    if call.job._stopped and offshoots.processes:
-        parts += map(family.name_of, offshoots.processes.living())
-    return listed(parts) or ("a call in a pool" if offshoots.any_works() else "its function or a process of it")
-
-
-def _signal(call: Call, number: int, spared: set[int]) -> None:
-    if call.offshoots.processes and (names := call.offshoots.processes.send_signal(number, spared)):
-        log.warning("%r is stopped, so this ends too: %s", call.job, listed(names))
-
-
-def place(thread: threading.Thread | None) -> str:
-    """Its innermost frame, and the innermost one that is in no library."""
-    if not thread or not (top := sys._current_frames().get(thread.ident or 0)):
-        return ""
-    places = [f"{it.f_code.co_filename}:{line} in {it.f_code.co_name}" for it, line in traceback.walk_stack(top)]
-    own = next((it for it in places if not it.startswith(library_folders())), places[0])
-    return f" at {own}" if own == places[0] else f" at {places[0]}, called from {own}"
+    parts = [f"thread {it.name!r}{place(it)}" for it in offshoots.lent_threads()]
+    return listed([*parts, *map(family.name_of, offshoots.processes())]) or "its function"
 
 
 def listed(names: list[str]) -> str:

@@ -18,15 +18,6 @@ T = TypeVar("T")
 _POLL = 0.005
 
 
-class Interrupted(JobStopped, Exception):
-    """For the event loop's thread, or one of another pool. That serves later jobs, so `except Exception` must clean up."""
-
-
-def raise_in(thread: int, kind: type[JobStopped] = JobStopped) -> None:
-    """Raises it in the thread when it next runs Python code."""
-    ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread), ctypes.py_object(kind))
-
-
 class _Call:
     def __init__(self, function: Callable[[], object], ended: asyncio.Future[None]) -> None:
         self._function = function
@@ -67,7 +58,8 @@ class _Call:
             self._is_stopped = True
             if self._thread is not None:
                 self.spoils_thread, self.damage = True, Damage(self._thread)
-                raise_in(self._thread)
+                # The thread raises it when it next runs Python code.
+                ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(self._thread), ctypes.py_object(JobStopped))
 
 
 class Threads:

@@ -61,6 +61,11 @@ class TimeLimit:
         # The sum of its pauses, and when the present one began. One value, because other threads read it.
         self._pauses = (0.0, math.inf)
 
+    @property
+    def is_in_step(self) -> bool:
+        """Whether the job's own code runs on the event loop now."""
+        return self._step_began is not None
+
     def left(self) -> float:
         busy = self._busy + (time.monotonic() - began if (began := self._step_began) else 0)
         by_others = max(self._stalls.total() - self._stalled - busy, 0) if self._is_shared() else 0

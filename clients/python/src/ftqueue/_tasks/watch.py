@@ -3,22 +3,17 @@
 import asyncio
 import contextlib
 import contextvars
-import functools
 import logging
 import os
-import sys
+import signal
 import threading
 import time
-import traceback
-from collections.abc import Callable
-from types import FrameType
 
 from .. import _log_queue
-from . import remains
 from .call import Call
-from .helpers import package_of
-from .sockets import Sockets
-from .threads import Interrupted, raise_in
+from .job import JobStopped
+from .remains import listed
+from .stacks import packages, place
 from .time_limit import reached
 
 log = logging.getLogger("ftqueue")
@@ -28,28 +23,28 @@ _REPEAT = 60.0
 # The log names a block of the event loop after so many seconds, and jobs that stand still in all slots after so many.
 _BLOCKED = 5.0
 _STILL = 60.0
-# A job that blocks the event loop past its time limit loses its connection after this, and its process after that.
-_BLOCKS_FOR_SOCKET = 1.0
+# A job that blocks the event loop past its time limit is interrupted after this, and loses its process after that.
+_BLOCKS_FOR_SIGNAL = 1.0
 _BLOCKS_FOR_PROCESS = 60.0
 _DEBUGGERS = {"bdb", "pydevd", "_pydevd_bundle"}
 
 
+class Interrupted(JobStopped, Exception):
+    """For the event loop's thread. That serves later jobs, so `except Exception` must clean up."""
+
+
 class Watch:
-    """Make it on the event loop, before the first job.
+    """Make it on the event loop, before the first job. The owner keeps `running` up to date."""
 
-    Args:
-        running: The calls that have a slot. The owner keeps this and `stopping` up to date.
-        patience: For how many seconds a call in `stopping` can wait for a connection.
-        on_cut: Called on the event loop when a connection was shut down.
-    """
-
-    def __init__(
-        self, running: set[Call], stopping: set[Call], slots: int, patience: float, on_cut: Callable[[], None]
-    ) -> None:
-        self._running, self._stopping, self._slots = running, stopping, slots
-        self._patience, self._on_cut = patience, on_cut
+    def __init__(self, running: set[Call], slots: int) -> None:
+        self._running, self._slots = running, slots
         self._loop, self._loop_thread = asyncio.get_running_loop(), threading.current_thread()
-        self._sockets = Sockets()
+        # Only a signal ends a blocking call, and only in the main thread. Programs ignore this one by default.
+        self._has_handler = False
+        with contextlib.suppress(AttributeError, ValueError):
+            if signal.getsignal(signal.SIGURG) == signal.SIG_DFL:
+                signal.signal(signal.SIGURG, self._interrupt)
+                self._has_handler = True
         self._closed = threading.Event()
         # Since when the event loop owes an answer, and after how many seconds of that the log says so.
         self._asked: float | None = None
@@ -64,54 +59,33 @@ class Watch:
 
     def close(self) -> None:
         self._closed.set()
+        if self._has_handler and signal.getsignal(signal.SIGURG) == self._interrupt:
+            signal.signal(signal.SIGURG, signal.SIG_DFL)
 
     def _run(self) -> None:
         while not self._closed.wait(_LOOK) and not self._loop.is_closed():
-            self._sockets.next_round()
-            for call in self._stopping.copy():
-                for thread in call.lent_threads():
-                    self._wake(call, thread, self._patience)
             if self._asked is None:
                 self._asked, self._report_after, self._holder = time.monotonic(), _BLOCKED, None
-                self._on_loop(self._answer)
+                with contextlib.suppress(RuntimeError):
+                    self._loop.call_soon_threadsafe(self._answer)
                 self._look_at_slots()
-            elif (asked := self._asked) and not _DEBUGGERS.intersection(map(package_of, self._frames())):
+            elif (asked := self._asked) and not _DEBUGGERS.intersection(packages(self._loop_thread)):
                 self._look_at_block(time.monotonic() - asked)
 
     def _answer(self) -> None:
         self._asked = None
 
-    def _on_loop(self, callback: Callable[[], None]) -> None:
-        with contextlib.suppress(RuntimeError):
-            self._loop.call_soon_threadsafe(callback)
-
-    def _wake(self, call: Call, thread: threading.Thread, patience: float) -> None:
-        self._sockets.wake(thread, call.offshoots.connections, patience, functools.partial(self._prepare, call, thread))
-
-    def _prepare(self, call: Call, thread: threading.Thread, peer: str) -> bool:
-        """The thread must raise when it wakes. Otherwise it could take the end of the connection for that of its data."""
-        place = remains.place(thread)
-        if thread is self._loop_thread:
-            if self._blocker() is not call:
-                return False
-            call.job._stopped = call.job._stopped or reached(call.task.time_limit or 0)
-            raise_in(thread.ident or 0, Interrupted)
-        elif not call.stop_thread(thread):
-            return False
-        call.waited_for = call.waited_for or f"{peer}{place}"
-        self._on_loop(
-            lambda: log.warning("%r must stop, so its connection ends: it waits for %s", call.job, peer + place)
-        )
-        self._on_loop(self._on_cut)
-        return True
-
     def _blocker(self) -> Call | None:
         """The call whose function runs on the event loop just now."""
-        return next((it.f_locals.get("self") for it in self._frames() if it.f_code is Call._finish.__code__), None)
+        task = asyncio.current_task(self._loop)
+        return next((it for it in self._running.copy() if it.awaiter is task), None) if task else None
 
-    def _frames(self) -> list[FrameType]:
-        top = sys._current_frames().get(self._loop_thread.ident or 0)
-        return [frame for frame, _ in traceback.walk_stack(top)] if top else []
+    def _interrupt(self, *_: object) -> None:
+        """Runs inside the code that it interrupts, so the job cannot have given way to another meanwhile."""
+        call = self._blocker()
+        if call and call.limit and call.limit.is_in_step and call.limit.left() < 0 and not call.job._stopped:
+            call.job._stopped = reached(call.task.time_limit or 0)
+            raise Interrupted
 
     def _look_at_block(self, seconds: float) -> None:
         call = self._blocker()
@@ -119,18 +93,19 @@ class Watch:
         if call and call is self._holder and call.task.name not in self._named:
             self._named.add(call.task.name)
             message = "%r holds up all jobs of its process%s. Await that call, or make the task a plain function"
-            log.warning(message, call.job, remains.place(self._loop_thread))
+            log.warning(message, call.job, place(self._loop_thread))
         self._holder = call
         if seconds > self._report_after:
             self._report_after = seconds + _REPEAT
             message = "%s has blocked the event loop for %d s%s. Make blocking calls in a plain function"
-            log.warning(message, repr(call.job) if call else "a call", seconds, remains.place(self._loop_thread))
+            log.warning(message, repr(call.job) if call else "a call", seconds, place(self._loop_thread))
         if call and call.limit and (overdue := min(-call.limit.left(), seconds)) > 0:
-            self._wake(call, self._loop_thread, _BLOCKS_FOR_SOCKET)
+            if overdue > _BLOCKS_FOR_SIGNAL and self._has_handler and not call.job._stopped:
+                signal.pthread_kill(self._loop_thread.ident or 0, signal.SIGURG)
             if overdue > _BLOCKS_FOR_PROCESS:
                 # A supervisor would have killed this process. Without one, each retry would hang another worker for good.
                 message = "the worker ends: %r still blocks the event loop %d s after its time limit%s"
-                log.critical(message, call.job, overdue, remains.place(self._loop_thread))
+                log.critical(message, call.job, overdue, place(self._loop_thread))
                 _log_queue.flush()
                 os._exit(1)
 
@@ -140,10 +115,10 @@ class Watch:
         if len(calls) < self._slots or any(call.limit for call in calls):
             self._places = {}
             return
-        places = {call.job.item.lease: f"{call.job!r}{remains.place(call.thread)}" for call in calls}
+        places = {call.job.item.lease: f"{call.job!r}{place(call.offshoots.thread)}" for call in calls}
         if places != self._places:
             self._places, self._still_since, self._report_at = places, now, now + _STILL
         elif now > self._report_at:
             self._report_at = now + (seconds := now - self._still_since)
             message = "for %d s, jobs without a time_limit have waited in all %d slots, so no other job runs here: %s"
-            log.warning(message, seconds, self._slots, remains.listed(sorted(places.values())))
+            log.warning(message, seconds, self._slots, listed(sorted(places.values())))

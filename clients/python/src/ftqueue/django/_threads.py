@@ -9,14 +9,23 @@ from typing import Any
 
 from django import db
 
-from .._tasks.offshoots import _follow
+from .._tasks.offshoots import LoopExecutor, current_lease
 
 _thread = threading.local()
 
 
 def close_after_calls() -> None:
     """A pool's thread outlives the job, and would keep a pooled or broken connection for good."""
-    _follow(ThreadPoolExecutor, "submit", _submit)
+    original: Any = ThreadPoolExecutor.submit
+
+    @functools.wraps(original)
+    def submit(pool: Any, call: Any, /, *args: Any, **kwargs: Any) -> Any:
+        # With a single thread, as asgiref's, the next call can count on the same session.
+        if current_lease() is not None and type(pool) in (ThreadPoolExecutor, LoopExecutor) and pool._max_workers > 1:
+            call = functools.partial(_call_and_close, call)
+        return original(pool, call, *args, **kwargs)
+
+    ThreadPoolExecutor.submit = submit  # type: ignore[method-assign]
 
 
 def close_with_thread(connection: Any, **_: object) -> None:
@@ -24,13 +33,6 @@ def close_with_thread(connection: Any, **_: object) -> None:
     if _is_pooled(connection) and connection.alias not in vars(_thread):
         vars(_thread)[connection.alias] = mark = threading.Event()
         weakref.finalize(mark, _close_if_own, connection).atexit = False
-
-
-def _submit(_: object, submit: Any, pool: Any, call: Any, /, *args: object, **kwargs: object) -> object:
-    # With a single thread, as asgiref's, the next call can count on the same session.
-    if type(pool) is ThreadPoolExecutor and pool._max_workers > 1:
-        call = functools.partial(_call_and_close, call)
-    return submit(pool, call, *args, **kwargs)
 
 
 def _call_and_close(call: Callable[..., object], /, *args: object, **kwargs: object) -> object:
