@@ -92,6 +92,42 @@ func (o Outbox) Send(ctx context.Context, jobs ...NewJob) error {
 		}
 		rows[i] = [4]string{target, base64.StdEncoding.EncodeToString(wire.Marshal(&job.NewItem)), group, once}
 	}
+	return o.insert(ctx, rows...)
+}
+
+// Cancel writes a cancel of all jobs with a key: see [Task.ByKey]. If there are none, it does nothing.
+// It comes after the earlier sends to its queue, and before the later ones.
+func (o Outbox) Cancel(ctx context.Context, job JobRef) error {
+	return o.call(ctx, job, "cancel", "", nil)
+}
+
+// SendVia is [Signal.Send] through an outbox, in order like [Outbox.Cancel]. The job must be named by its key.
+// If the relay finds no such job, the row stays in the table as dead.
+func (s Signal[T]) SendVia(ctx context.Context, outbox Outbox, job JobRef, value T) error {
+	body, err := marshalValue(value)
+	if err != nil {
+		return invalid("cannot encode the signal %q: %v", s.name, err)
+	} else if s.name == "" || len(s.name) > 100 || len(body) > 16<<10 {
+		return invalid("a signal needs a name of 1 to 100 bytes, and can have 16 KiB")
+	}
+	return outbox.call(ctx, job, "signal", s.name, body)
+}
+
+func (o Outbox) call(ctx context.Context, job JobRef, call, name string, body []byte) error {
+	if job.Key == "" || job.ID != 0 || job.Queue == "" || len(job.Queue) > 100 {
+		return invalid("the outbox names a job by its key, and by a queue of 1 to 100 bytes")
+	}
+	item, err := marshalValue(map[string]any{
+		"call": call, "key": shortened(job.Key), "key_scope": job.scope(), "topics": job.Topics, "name": name, "text": string(body),
+	})
+	if err != nil {
+		return invalid("cannot write the %s: %v", call, err)
+	}
+	// No protobuf message begins with 0, so no relay takes it for a job. A row with a request_id is a batch of its own.
+	return o.insert(ctx, [4]string{"queue:" + job.Queue, base64.StdEncoding.EncodeToString(append([]byte{0}, item...)), "", call})
+}
+
+func (o Outbox) insert(ctx context.Context, rows ...[4]string) error {
 	encoded, err := json.Marshal(rows)
 	if err == nil {
 		err = o.exec(ctx, fmt.Sprintf(insertRows, strings.NewReplacer(`"`, `""`, `.`, `"."`).Replace(o.table)), string(encoded))
@@ -141,6 +177,8 @@ func (j *NewJob) mistake() string {
 		return "its TTL must be 1 ms to 366 days"
 	case min(value(j.KeepKey), value(j.KeyWindow)) < 0 || max(value(j.KeepKey), value(j.KeyWindow)) > longestDelay:
 		return "its KeepKeys and KeyWindow must be 0 to 366 days"
+	case j.MaxDelay != nil && (*j.MaxDelay < time.Millisecond || *j.MaxDelay > longestDelay || !j.Replace):
+		return "its MaxDelay must be 1 ms to 366 days, and needs Replace"
 	case j.Replace && j.Key == "":
 		return "Replace needs a Key"
 	}

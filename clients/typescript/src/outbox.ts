@@ -4,9 +4,10 @@ import { types } from "node:util";
 import type { App } from "./app.js";
 import { sha256 } from "./client/names.js";
 import { checkOptions } from "./client/settings.js";
-import { type JobOptions, MAX_BYTES, newEvent, type Outgoing, TOO_LARGE } from "./tasks/items.js";
+import { type JobOptions, MAX_BYTES, newEvent, type Outgoing, shortened, TOO_LARGE } from "./tasks/items.js";
 import { prepared } from "./tasks/sending.js";
-import type { Task } from "./tasks/task.js";
+import { asSignal, bodyOf, type Signal } from "./tasks/signal.js";
+import type { AnyTask, Task } from "./tasks/task.js";
 import { type Duration, LONGEST_DELAY, millis } from "./time.js";
 
 /** Runs SQL for PostgreSQL, with `$1` for its parameter, in your transaction. */
@@ -78,6 +79,49 @@ export class Outbox {
     await this.#write(transaction, [this.#app.checked(newEvent(topic, args, options))], idempotencyKey);
   }
 
+  /**
+   * Writes a signal of up to 16 KiB. It comes after the earlier sends to its queue, and before the later ones.
+   * If the relay finds no job with the key, the row stays in the table as dead.
+   */
+  async signal<A extends object, R, T = unknown>(
+    transaction: Transaction,
+    task: Task<A, R>,
+    job: { key: string; queue?: string },
+    signal: Signal<T> | string,
+    value: NoInfer<T>,
+  ): Promise<void> {
+    const [{ name }, body] = [asSignal(signal), bodyOf(asSignal(signal), value)];
+    if (!isName(name) || body.length > 16_384)
+      throw new RangeError("a signal needs a name of 1 to 100 bytes, and can have 16 KiB");
+    await this.#call(transaction, task, job, { call: "signal", name, text: Buffer.from(body).toString() });
+  }
+
+  /** Writes a cancel of all jobs with the key, in order like a `signal`. If there are none, it does nothing. */
+  async cancel<A extends object, R>(
+    transaction: Transaction,
+    task: Task<A, R>,
+    job: { key: string; queue?: string },
+  ): Promise<void> {
+    await this.#call(transaction, task, job, { call: "cancel" });
+  }
+
+  async #call(
+    transaction: Transaction,
+    task: AnyTask,
+    job: { key: string; queue?: string },
+    fields: { call: string; name?: string; text?: string },
+  ): Promise<void> {
+    if (typeof job?.key !== "string" || !job.key)
+      throw new TypeError("the outbox names a job by { key }, a string that is not empty");
+    const [queue, { keyScope = task.name, topics }] = [job.queue ?? task.queue, task.options];
+    if (!isName(queue)) throw new RangeError("the name of a queue must have 1 to 100 bytes");
+    // No protobuf message begins with 0, so no relay takes it for a job. A row with a request_id is a batch of its own.
+    const item = Buffer.from(
+      `\0${JSON.stringify({ ...fields, key: shortened(job.key), key_scope: shortened(keyScope), topics })}`,
+    );
+    await this.#run(transaction, [[`queue:${queue}`, item.toString("base64"), null, fields.call]]);
+  }
+
   async #write(transaction: Transaction, jobs: Outgoing[], once?: string): Promise<void> {
     if (once === "") throw new TypeError("idempotencyKey cannot be empty");
     // All objects would give the same key.
@@ -95,13 +139,20 @@ export class Outbox {
         once ? digest(`${at}:${once}`) : null,
       ];
     });
-    if (!rows.length) return;
+    if (rows.length) await this.#run(transaction, rows);
+  }
+
+  async #run(transaction: Transaction, rows: (string | null)[][]): Promise<void> {
     const call: Parameters<Query> = [this.#insert, [JSON.stringify(rows)]];
     await (typeof transaction === "function" ? transaction(...call) : transaction.query(...call));
   }
 }
 
 type Item = Outgoing["item"];
+
+function isName(text: string): boolean {
+  return text.length > 0 && Buffer.byteLength(text) <= 100;
+}
 
 function digest(text: string): string {
   return sha256(text).slice(0, 32);
@@ -117,11 +168,10 @@ function wrongType({ headers, dueTime }: Item): string | undefined {
 
 /** Why the cluster would refuse the job. The relay would learn that only after the commit. */
 function mistake({ queue = "", topic, item }: Outgoing): string | undefined {
-  const { body, headers, priority = 0, dueTime, delay, ttl, keepKey = 0, keyWindow = 0 } = item;
-  const name = Buffer.byteLength(topic ?? queue);
+  const { body, headers, priority = 0, dueTime, delay, ttl, maxDelay, keepKey = 0, keyWindow = 0 } = item;
   const size = body.length + Buffer.byteLength(Object.entries(headers).flat().join(""));
   const ahead = dueTime ? +dueTime - Date.now() : millis(delay ?? 0);
-  if (name < 1 || name > 100) return "the name of a queue or a topic must have 1 to 100 bytes";
+  if (!isName(topic ?? queue)) return "the name of a queue or a topic must have 1 to 100 bytes";
   if (topic?.includes("*")) return "a topic cannot have *";
   if (body.length > MAX_BYTES || size > MAX_BYTES + 4096)
     return `its arguments can have 1 MiB, and 4 KiB more with its headers: ${TOO_LARGE}`;
@@ -129,7 +179,9 @@ function mistake({ queue = "", topic, item }: Outgoing): string | undefined {
   if (!Number.isInteger(priority) || Math.abs(priority) > 9) return "its priority must be an integer from -9 to 9";
   if (dueTime && delay !== undefined) return "it cannot have both delay and dueTime";
   if (!(ahead <= LONGEST_DELAY) || Number(dueTime) < 0) return "it cannot be due before 1970, or in more than 366 days";
-  if (ttl !== undefined && (millis(ttl) < 1 || millis(ttl) > LONGEST_DELAY)) return "its ttl must be 1 ms to 366 days";
+  if ([ttl, maxDelay].some((it) => it !== undefined && (millis(it) < 1 || millis(it) > LONGEST_DELAY)))
+    return "its ttl and maxDelay must be 1 ms to 366 days";
+  if (maxDelay && !item.replace) return "maxDelay needs replace";
   if (Math.max(millis(keepKey), millis(keyWindow)) > LONGEST_DELAY) return "its key can be kept for up to 366 days";
   return item.replace && !item.key ? "replace needs a key" : undefined;
 }
@@ -161,6 +213,7 @@ function protobuf(item: Item): Uint8Array {
     field(13, duration(keepKey)),
     field(14, duration(keyWindow)),
     field(15, Number(onFailure ?? false)),
+    field(16, duration(item.maxDelay)),
   ]);
 }
 
@@ -176,9 +229,9 @@ function time(ms: number): Uint8Array {
 /** Empty for a default value. */
 function field(tag: number, value: Uint8Array | string | number | undefined): Uint8Array {
   if (!value) return new Uint8Array();
-  if (typeof value === "number") return Uint8Array.from([tag * 8, ...varint(value)]);
+  if (typeof value === "number") return Uint8Array.from([...varint(tag * 8), ...varint(value)]);
   const bytes = typeof value === "string" ? new TextEncoder().encode(value) : value;
-  return joined([Uint8Array.from([tag * 8 + 2, ...varint(bytes.length)]), bytes]);
+  return joined([Uint8Array.from([...varint(tag * 8 + 2), ...varint(bytes.length)]), bytes]);
 }
 
 function varint(value: number): number[] {

@@ -18,6 +18,9 @@ test("an outbox refuses an option of the wrong type before the commit", async ()
     { idempotencyKey: { order: 7 } },
   ];
   for (const options of wrong) await assert.rejects(outbox.send(query, charge, {}, options), /^TypeError: .* must be a/);
+  for (const job of [7n, { key: 7 }, { key: "" }, null] as never[]) {
+    await assert.rejects(outbox.cancel(query, charge, job), /^TypeError: the outbox names a job by/);
+  }
   app.use({ onSend: ({ headers }) => void Object.assign(headers, { tenant: 5 }) });
   await assert.rejects(outbox.publish(query, "paid", {}), /^TypeError: cannot send 'paid': its header 'tenant' must be a string/);
   assert.equal(writes, 0);

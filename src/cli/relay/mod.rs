@@ -8,6 +8,7 @@
 //! name their requests alike.
 
 mod arguments;
+mod control;
 mod early;
 mod metrics;
 mod name;

@@ -3,6 +3,7 @@
 use prost::Message as _;
 use ring::digest::{SHA256, digest};
 
+use super::control::{Control, is_invalid};
 use super::table::{Change, Claim, Row};
 use crate::client::{CallError, Client, Commit, NewJob, Outcome};
 use crate::model::operation::RequestName;
@@ -20,6 +21,12 @@ pub(super) struct Sent {
 
 pub(super) async fn send(client: &Client, claim: &Claim, rows: Vec<Row>) -> Sent {
     let sent = |change, failure| Sent { change, rows: rows.len(), failure };
+    if let [row] = &rows[..]
+        && let Some(control) = Control::of(row)
+    {
+        let (change, failure) = control.send(client, claim, row).await;
+        return sent(change, failure);
+    }
     let mut jobs = Vec::new();
     for row in &rows {
         let why = match row.item.as_deref().map(NewItem::decode) {
@@ -42,9 +49,7 @@ pub(super) async fn send(client: &Client, claim: &Claim, rows: Vec<Row>) -> Sent
         let refused = own.filter(|(_, refusals)| *refusals > 0);
         return sent(Change::Delete { refused }, None);
     };
-    // A proxy's refusal says nothing of the rows: another route may have stored them.
-    let is_invalid =
-        error.code() == "INVALID_ARGUMENT" && !error.metadata().contains_key("http_status");
+    let is_invalid = is_invalid(&error);
     let (why, is_reused) = (error.to_string(), error.reason() == "REQUEST_REUSED");
     if is_reused && own.is_some() {
         let why = format!("another job had its idempotency key (request_id): {why}");

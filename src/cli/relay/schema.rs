@@ -15,7 +15,7 @@ const MAX_NAME: usize = 54;
 #[command(after_help = "\
 It needs PostgreSQL 14 or later. Run it again after an upgrade, or on the table of Django or SQLAlchemy: it keeps a table that exists.
 
-With another --table, the functions are named after it: billing_outbox has billing_send and billing_publish.
+With another --table, the functions are named after it: billing_outbox has billing_send, billing_publish, billing_signal and billing_cancel.
 
 Examples:
   ftqueue outbox-schema | psql --single-transaction shop
@@ -40,7 +40,8 @@ pub(crate) fn run(arguments: &SchemaArguments) -> io::Result<Exit> {
         .replace("{table}", &table.quoted())
         .replace("{name}", &table.name)
         .replace("{channel}", CHANNEL);
-    for function in ["send", "publish", "add_row", "field", "varint", "time", "short", "wake"] {
+    let internal = ["add_row", "add_call", "field", "varint", "time", "short", "wake"];
+    for function in ["send", "publish", "signal", "cancel"].into_iter().chain(internal) {
         let name = table.beside(&format!("{prefix}_{function}"));
         sql = sql.replace(&format!("{{{function}}}"), &name);
     }

@@ -76,10 +76,27 @@ BEGIN
     RETURN substring(bytes FOR cut) || convert_to('#' || encode(sha256(bytes), 'hex'), 'UTF8');
 END $$;
 
+-- Up to release 0.6.0 these three had no max_delay. With both forms, each call would be ambiguous.
+DO $$
+DECLARE
+    options CONSTANT text := 'interval, timestamptz, interval, integer, text, boolean, text, jsonb, text)';
+    earlier regprocedure;
+BEGIN
+    FOR earlier IN
+        SELECT p.oid FROM pg_proc p JOIN pg_class c ON c.relnamespace = p.pronamespace
+        WHERE c.oid = '{table}'::regclass AND p.oid IN (
+            to_regprocedure('{add_row}(text, text, text, jsonb, ' || options),
+            to_regprocedure('{send}(text, jsonb, text, ' || options),
+            to_regprocedure('{publish}(text, jsonb, ' || options))
+    LOOP
+        EXECUTE 'DROP FUNCTION ' || earlier::text;
+    END LOOP;
+END $$;
+
 -- Internal: checks a job or an event as the cluster would, and writes its row.
 CREATE OR REPLACE FUNCTION {add_row}(
     kind text, destination text, task text, arguments jsonb, delay interval, due_time timestamptz, ttl interval,
-    priority integer, key text, replace boolean, group_name text, headers jsonb, idempotency_key text
+    priority integer, key text, replace boolean, group_name text, headers jsonb, idempotency_key text, max_delay interval
 ) RETURNS void LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 DECLARE
     longest CONSTANT numeric := 366 * 86400;
@@ -106,6 +123,8 @@ DECLARE
             THEN 'it cannot be due in more than 366 days'
         WHEN extract(epoch FROM ttl) NOT BETWEEN 0.001 AND longest THEN 'its ttl must be 1 ms to 366 days'
         WHEN replace AND coalesce(key, '') = '' THEN 'replace needs a key'
+        WHEN extract(epoch FROM max_delay) NOT BETWEEN 0.001 AND longest THEN 'its max_delay must be 1 ms to 366 days'
+        WHEN max_delay IS NOT NULL AND replace IS NOT TRUE THEN 'max_delay needs replace'
         WHEN idempotency_key = '' THEN 'idempotency_key cannot be empty'
     END;
     due numeric := extract(epoch FROM due_time);
@@ -145,7 +164,8 @@ BEGIN
             || coalesce({varint}(6 * 8) || {varint}(abs(nullif(priority, 0)) * 2 - (priority < 0)::integer), '')
             || {field}(7, {short}(key))
             || {field}(8, {time}(extract(epoch FROM ttl)))
-            || CASE WHEN replace THEN {varint}(10 * 8) || {varint}(1) ELSE '' END,
+            || CASE WHEN replace THEN {varint}(10 * 8) || {varint}(1) ELSE '' END
+            || {field}(16, {time}(extract(epoch FROM max_delay))),
         CASE WHEN kind = 'topic' THEN left(encode(sha256(group_bytes), 'hex'), 32) END,
         left(encode(sha256(convert_to('0:' || idempotency_key, 'UTF8')), 'hex'), 32),
         0, FALSE, ''
@@ -157,11 +177,12 @@ CREATE OR REPLACE FUNCTION {send}(
     task text, arguments jsonb DEFAULT '{}', queue text DEFAULT 'default',
     delay interval DEFAULT NULL, due_time timestamptz DEFAULT NULL, ttl interval DEFAULT NULL, priority integer DEFAULT 0,
     key text DEFAULT NULL, replace boolean DEFAULT FALSE, group_name text DEFAULT NULL, headers jsonb DEFAULT NULL,
-    idempotency_key text DEFAULT NULL
+    idempotency_key text DEFAULT NULL, max_delay interval DEFAULT NULL
 ) RETURNS void LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 BEGIN
     PERFORM {add_row}(
-        'queue', queue, task, arguments, delay, due_time, ttl, priority, key, replace, group_name, headers, idempotency_key);
+        'queue', queue, task, arguments, delay, due_time, ttl, priority, key, replace, group_name, headers, idempotency_key,
+        max_delay);
 END $$;
 
 -- Publishes an event to a topic if this transaction commits.
@@ -169,11 +190,52 @@ CREATE OR REPLACE FUNCTION {publish}(
     topic text, arguments jsonb DEFAULT '{}',
     delay interval DEFAULT NULL, due_time timestamptz DEFAULT NULL, ttl interval DEFAULT NULL, priority integer DEFAULT 0,
     key text DEFAULT NULL, replace boolean DEFAULT FALSE, group_name text DEFAULT NULL, headers jsonb DEFAULT NULL,
-    idempotency_key text DEFAULT NULL
+    idempotency_key text DEFAULT NULL, max_delay interval DEFAULT NULL
 ) RETURNS void LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 BEGIN
     PERFORM {add_row}(
-        'topic', topic, NULL, arguments, delay, due_time, ttl, priority, key, replace, group_name, headers, idempotency_key);
+        'topic', topic, NULL, arguments, delay, due_time, ttl, priority, key, replace, group_name, headers, idempotency_key,
+        max_delay);
+END $$;
+
+-- Internal: checks a signal or a cancel, and writes its row. Its request_id keeps it out of the batches of jobs.
+CREATE OR REPLACE FUNCTION {add_call}(kind text, queue text, task text, key text, name text, value jsonb)
+RETURNS void LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+DECLARE
+    mistake CONSTANT text := CASE
+        WHEN coalesce(length(convert_to(queue, 'UTF8')), 0) NOT BETWEEN 1 AND 100
+            THEN 'the name of a queue must have 1 to 100 bytes'
+        WHEN coalesce(task, '') = '' THEN 'it needs the name of a task'
+        WHEN coalesce(key, '') = '' THEN 'it needs a key'
+        WHEN kind = 'signal' AND coalesce(length(convert_to(name, 'UTF8')), 0) NOT BETWEEN 1 AND 100
+            THEN 'the name of a signal must have 1 to 100 bytes'
+        WHEN length(convert_to(value::text, 'UTF8')) > 16384 THEN 'the value of a signal can have up to 16 KiB'
+    END;
+BEGIN
+    IF mistake IS NOT NULL THEN
+        RAISE invalid_parameter_value USING MESSAGE = format('cannot %s %L: %s', kind, task, mistake);
+    END IF;
+    INSERT INTO {table} (target, item, request_id, refusals, dead, error) VALUES (
+        'queue:' || queue,
+        decode('00', 'hex') || convert_to(json_build_object(
+            'call', kind, 'key', convert_from({short}(key), 'UTF8'), 'key_scope', convert_from({short}(task), 'UTF8'),
+            'name', name, 'text', value::text)::text, 'UTF8'),
+        kind, 0, FALSE, ''
+    );
+END $$;
+
+-- Sends a signal to the job with this task and key, if this transaction commits. Earlier sends to its queue come first.
+CREATE OR REPLACE FUNCTION {signal}(task text, key text, name text, value jsonb DEFAULT NULL, queue text DEFAULT 'default')
+RETURNS void LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+BEGIN
+    PERFORM {add_call}('signal', queue, task, key, name, value);
+END $$;
+
+-- Likewise cancels the jobs with this task and key.
+CREATE OR REPLACE FUNCTION {cancel}(task text, key text, queue text DEFAULT 'default')
+RETURNS void LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+BEGIN
+    PERFORM {add_call}('cancel', queue, task, key, NULL, NULL);
 END $$;
 
 -- The default search_path has "$user", which would name another schema for each role that sends.
@@ -184,4 +246,7 @@ BEGIN
     EXECUTE 'ALTER FUNCTION {add_row} SET search_path = ' || path;
     EXECUTE 'ALTER FUNCTION {send} SET search_path = ' || path;
     EXECUTE 'ALTER FUNCTION {publish} SET search_path = ' || path;
+    EXECUTE 'ALTER FUNCTION {add_call} SET search_path = ' || path;
+    EXECUTE 'ALTER FUNCTION {signal} SET search_path = ' || path;
+    EXECUTE 'ALTER FUNCTION {cancel} SET search_path = ' || path;
 END $$;

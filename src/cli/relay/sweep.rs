@@ -266,14 +266,18 @@ impl Relay {
             metrics.cluster(None);
             return Found::Work;
         }
-        metrics.call_failed();
         pace.start_over();
+        if let Change::Rewrite(_) = change {
+            pace.stored();
+            return Found::Work;
+        }
+        metrics.call_failed();
         match change {
             Change::SetDead(ids, why) => {
                 error!(to = target(), ?ids, "rows are dead: {}", shown(why))
             }
             Change::Dissolve(_) => pace.shrink(),
-            Change::Delete { .. } | Change::Note(_) => {}
+            Change::Delete { .. } | Change::Note(_) | Change::Rewrite(_) => {}
         }
         let Some(failure) = failure else {
             pace.has_failed = false;

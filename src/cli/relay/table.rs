@@ -14,6 +14,7 @@ use tokio_postgres::SimpleQueryRow;
 use super::name::TableName;
 use super::postgres::Database;
 use crate::model::operation::work::limits::{MAX_ITEMS, MAX_PUSH};
+use crate::model::text::hex;
 
 /// How many targets are read and sent to at once. Each can have a request of 1 MiB.
 pub(super) const PAGE: usize = 32;
@@ -69,6 +70,8 @@ pub(super) enum Change {
     Note(String),
     /// Its rows wait again. Only for a batch that the cluster has not stored and never will.
     Dissolve(String),
+    /// Its only row gets this item, and waits again. Of several relays with this batch, the first one decides.
+    Rewrite(Vec<u8>),
     /// These rows can never be sent.
     SetDead(Vec<i64>, String),
 }
@@ -269,6 +272,9 @@ impl Table {
             ),
             Change::Note(error) => update("", error),
             Change::Dissolve(error) => update("batch = NULL, refusals = refusals + 1,", error),
+            Change::Rewrite(item) => {
+                update(&format!("batch = NULL, item = decode('{}', 'hex'),", hex(item)), "")
+            }
             Change::SetDead(ids, error) => {
                 format!("{} AND id = ANY ({})", update("batch = NULL, dead = TRUE,", error), numbers(ids))
             }

@@ -52,6 +52,32 @@ def test_a_row_that_commits_after_later_ones_is_sent_too(postgres, client):
     assert numbers(client) == [2, 1]
 
 
+def test_signals_and_cancels_follow_their_send_and_their_transaction(alchemy_table, client):
+    async def with_alchemy():
+        async with AsyncSession(alchemy.async_engine) as session, session.begin():
+            await alchemy.outbox.signal_async(session, note, "a", "paid", 3)
+            await alchemy.outbox.cancel_async(session, note, "d")
+        await alchemy.outbox.relay_async(alchemy.async_engine, until_empty=True)
+        await alchemy.async_engine.dispose()
+
+    for commits in (False, True):
+        with transaction.atomic():
+            for key in "abcd":
+                outbox.send(note.using(key=key), 0)
+            outbox.signal(note, "a", "paid", 1)
+            async_to_sync(outbox.signal_async)(note, "a", "paid", 2)
+            outbox.cancel(note, key="b")
+            async_to_sync(outbox.cancel_async)(note, "c")
+            with pytest.raises(TypeError, match="by its key"):
+                outbox.cancel(note, 7)
+            transaction.set_rollback(not commits)
+    outbox.relay(until_empty=True)
+    asyncio.run(with_alchemy())
+    first, *others = (client.get_item("default", key=key) for key in "abcd")
+    assert [signal.body for signal in first.saved.signals] == [b"1", b"2", b"3"]
+    assert [job.last_error for job in others] == ["cancelled"] * 3 and not Row.objects.exists()
+
+
 def test_the_command_fails_if_rows_are_left(postgres, client):
     client.subscribe("default", "order.*")
     client.set_queue("default", max_items=2)

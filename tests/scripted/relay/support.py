@@ -4,6 +4,7 @@ import json
 import os
 import re
 import subprocess
+import sys
 import urllib.error
 import urllib.request
 from pathlib import Path
@@ -15,6 +16,8 @@ from processes import Program, wait_for
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
 BINARY = os.environ["FTQUEUE_BINARY"]
+# The last release, whose relays run beside new ones during an upgrade.
+RELEASED = "7c10ea0"
 
 
 class Relay(Program):
@@ -43,6 +46,13 @@ class Relay(Program):
 
     def wait_until_ready(self) -> None:
         wait_for("a relay that is ready", lambda: self.get("/readyz")[0] == 200)
+
+
+def released_relay(folder: Path, url: str, *flags: str) -> Program:
+    """That of Python, unpacked into `folder`."""
+    shell(f"git archive {RELEASED}:clients/python/src | tar -xC {folder}", ROOT)
+    command = [sys.executable, "-m", "ftqueue.sqlalchemy", "alchemy:outbox", "alchemy:engine"]
+    return Program([*command, *flags], URL=url, PYTHONPATH=f"{folder}:{HERE}/senders")
 
 
 def drain(url: str, *flags: str, **variables: str) -> tuple[int, str]:

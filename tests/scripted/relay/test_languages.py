@@ -10,18 +10,17 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 from typing import Any
 
 import ftqueue
-import pytest
 from database import Postgres
 from ftqueue._plain import pb
-from processes import Program, wait_for
-from support import BINARY, HERE, ROOT, Relay, drain, shell, stored
+from ftqueue._tasks.limits import shortened
+from processes import wait_for
+from support import BINARY, HERE, ROOT, Relay, drain, released_relay, stored
 
 Senders = dict[str, list[str]]
-# The last release, whose relays run beside new ones during an upgrade.
-RELEASED = "7c10ea0"
 HOUR = 3_600_000
 DUE = int(time.time()) * 1000 + HOUR + 250
 VALID: list[dict[str, Any]] = [
@@ -35,6 +34,11 @@ VALID: list[dict[str, Any]] = [
     {"options": {"delay": HOUR + 1, "once": "ü"}},
     {"options": {"group": "é" * 51}, "topic": "placed"},
     {"options": {}, "topic": "placed"},
+    {"options": {"key": "d", "replace": True, "delay": HOUR, "max_delay": 2 * HOUR + 1}},
+    {"call": "signal", "key": "é" * 51, "name": "it's ü", "value": {"by": ["é\\", 1.5, None]}},
+    {"call": "signal", "key": "k", "name": "n" * 100, "value": "x" * 16_382},
+    {"call": "cancel", "key": "k", "options": {"queue": "other"}},
+    {"call": "cancel", "key": "d"},
 ]
 INVALID: list[dict[str, Any]] = [
     {"options": {"queue": "q" * 101}},
@@ -47,6 +51,11 @@ INVALID: list[dict[str, Any]] = [
     {"options": {"headers": {"long": "x" * 5_000}}, "padding": "x" * 1_048_000},
     {"options": {}, "padding": "x" * (1 << 20)},
     {"options": {}, "topic": "a*"},
+    {"options": {"key": "d", "max_delay": HOUR}},
+    {"options": {"key": "d", "replace": True, "max_delay": 367 * 24 * HOUR}},
+    {"call": "signal", "key": "k", "name": "é" * 51, "value": 1},
+    {"call": "signal", "key": "k", "name": "n", "value": "x" * 16_383},
+    {"call": "cancel", "key": "k", "options": {"queue": "q" * 101}},
 ]
 
 
@@ -121,16 +130,8 @@ def test_each_committed_job_is_stored_once_through_crashes_and_kills(
         assert_each_order_has_one_job(postgres, client)
 
 
-@pytest.fixture(scope="module")
-def released_relay(tmp_path_factory: pytest.TempPathFactory) -> Callable[..., Program]:
-    folder = tmp_path_factory.mktemp("released")
-    shell(f"git archive {RELEASED}:clients/python/src | tar -xC {folder}", ROOT)
-    command = [sys.executable, "-m", "ftqueue.sqlalchemy", "alchemy:outbox", "alchemy:engine"]
-    return lambda url, *flags: Program([*command, *flags], URL=url, PYTHONPATH=f"{folder}:{HERE}/senders")
-
-
 def test_it_serves_the_table_of_python_beside_its_released_relay(
-    postgres: Postgres, client: ftqueue.Client, senders: Senders, released_relay: Callable[..., Program]
+    postgres: Postgres, client: ftqueue.Client, senders: Senders, tmp_path: Path
 ) -> None:
     postgres.sql("DROP TABLE ftqueue_outbox")
     create = [sys.executable, "-c", "from alchemy import *; metadata.create_all(engine)"]
@@ -145,7 +146,7 @@ def test_it_serves_the_table_of_python_beside_its_released_relay(
     assert drain(postgres.url)[0] == 3
     assert (stored(client), stored(client, "once")) == (["a 1"], ["b 1"])
     postgres.sql("DROP FUNCTION refuse CASCADE; DELETE FROM orders WHERE id = 'b 1'")
-    with released_relay(postgres.url, "--poll", "0.01"):
+    with released_relay(tmp_path, postgres.url, "--poll", "0.01"):
         assert_each_order_has_one_job(postgres, client)
         assert stored(client, "once") == ["b 1"]
         with Relay(postgres.url) as relay, shopping(senders, postgres.url) as wait_for_more:
@@ -157,6 +158,9 @@ def test_it_serves_the_table_of_python_beside_its_released_relay(
 def meaning(row: tuple[Any, ...]) -> tuple[Any, ...]:
     """A row, without what can differ between senders: the blanks in its JSON, and the moment of its send."""
     encoded, created, *columns = row
+    if encoded[0] == 0:
+        fields = {name: value for name, value in json.loads(encoded[1:]).items() if value}
+        return fields | {"text": json.loads(fields.get("text", "null"))}, *columns
     item = pb.NewItem.FromString(encoded)
     arguments, due = json.loads(item.body), item.due_time.ToMilliseconds()
     if due not in (0, DUE):
@@ -186,10 +190,15 @@ def test_all_senders_write_the_same_rows_and_refuse_the_same_mistakes(
     assert drain(postgres.url)[0] == 0
     assert postgres.sql("SELECT error FROM ftqueue_outbox") == []
     assert (stored(client, "it's \\ ü"), stored(client, "events")) == (["1"], ["8", "9"])
+    [signal] = client.get_item("default", key=shortened("é" * 51)).saved.signals
+    assert (signal.name, json.loads(signal.body)) == ("it's ü", {"by": ["é\\", 1.5, None]})
+    assert client.get_item("default", key="d").last_error == "cancelled"
 
 
 def test_the_sql_of_the_guide(postgres: Postgres, client: ftqueue.Client) -> None:
     for block in (ROOT / "docs/guide/outbox.md").read_text().split("```sql\n")[1:]:
         postgres.sql(block.partition("```")[0])
     assert drain(postgres.url)[0] == 0
-    assert (stored(client), stored(client, "mail")) == ([7], [7])
+    assert (stored(client), stored(client, "mail")) == ([7, 8, 9], [7])
+    assert client.get_item("default", key="order-8").saved.signals[0].name == "paid"
+    assert client.get_item("default", key="order-9").last_error == "cancelled"

@@ -17,6 +17,7 @@ engine = sa.create_engine((os.environ.get("URL") or sys.argv[1]).replace("postgr
 TYPES = {
     "delay": lambda ms: ms / 1000,
     "ttl": lambda ms: ms / 1000,
+    "max_delay": lambda ms: ms / 1000,
     "due_time": lambda ms: datetime.fromtimestamp(ms / 1000, UTC),
 }
 
@@ -32,7 +33,11 @@ def send(case: dict[str, Any]) -> None:
     arguments = {"order": case["order"], "padding": case.get("padding", "")}
     with engine.connect() as connection:
         connection.execute(sa.text("INSERT INTO orders VALUES (:order)"), case)
-        if "topic" in case:
+        if case.get("call") == "signal":
+            outbox.signal(connection, charge.using(**options), case["key"], case["name"], case["value"])
+        elif "call" in case:
+            outbox.cancel(connection, charge.using(**options), case["key"])
+        elif "topic" in case:
             outbox.publish(connection, case["topic"], arguments, **options)
         else:
             outbox.send(connection, charge.using(**options), **arguments)

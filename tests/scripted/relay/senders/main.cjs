@@ -10,13 +10,15 @@ const outbox = new Outbox(app);
 const pool = new Pool({ connectionString: process.argv[2] });
 pool.on("error", () => {}).on("connect", (client) => client.on("error", () => {}));
 
-async function send({ order, topic, padding = "", rollback, options: { due_time, once, ...rest } }) {
-  const options = { ...rest, dueTime: due_time && new Date(due_time), idempotencyKey: once };
+async function send({ order, topic, padding = "", rollback, call, key, name, value, options: { due_time, max_delay, once, ...rest } }) {
+  const options = { ...rest, dueTime: due_time && new Date(due_time), maxDelay: max_delay, idempotencyKey: once };
   const client = await pool.connect();
   try {
     await client.query("BEGIN");
     await client.query("INSERT INTO orders VALUES ($1)", [order]);
-    if (topic === undefined) await outbox.send(client, charge, { order, padding }, options);
+    if (call === "signal") await outbox.signal(client, charge, { key, ...rest }, name, value);
+    else if (call) await outbox.cancel(client, charge, { key, ...rest });
+    else if (topic === undefined) await outbox.send(client, charge, { order, padding }, options);
     else await outbox.publish((sql, values) => client.query(sql, values), topic, { order, padding }, options);
     await client.query(rollback ? "ROLLBACK" : "COMMIT");
   } catch (error) {

@@ -24,13 +24,16 @@ type arguments struct {
 
 type line struct {
 	arguments
-	Topic    *string
-	Rollback bool
-	Options  struct {
+	Topic           *string
+	Rollback        bool
+	Call, Key, Name string
+	Value           any
+	Options         struct {
 		Queue            *string
 		Key, Group, Once string
 		Delay, TTL       *time.Duration
-		DueTime          int64 `json:"due_time"`
+		MaxDelay         *time.Duration `json:"max_delay"`
+		DueTime          int64          `json:"due_time"`
 		Priority         int32
 		Replace          bool
 		Headers          map[string]string
@@ -58,6 +61,9 @@ func (l line) job() ftqueue.NewJob {
 	if o.TTL != nil {
 		options = append(options, ftqueue.TTL(*o.TTL*time.Millisecond))
 	}
+	if o.MaxDelay != nil {
+		options = append(options, ftqueue.MaxDelay(*o.MaxDelay*time.Millisecond))
+	}
 	if o.DueTime != 0 {
 		options = append(options, ftqueue.DueTime(time.UnixMilli(o.DueTime)))
 	}
@@ -70,6 +76,20 @@ func (l line) job() ftqueue.NewJob {
 	return charge.With(l.arguments, options...)
 }
 
+func (l line) write(outbox ftqueue.Outbox) error {
+	job := charge.ByKey(l.Key)
+	if l.Options.Queue != nil {
+		job.Queue = *l.Options.Queue
+	}
+	switch l.Call {
+	case "signal":
+		return ftqueue.NewSignal[any](l.Name).SendVia(ctx, outbox, job, l.Value)
+	case "cancel":
+		return outbox.Cancel(ctx, job)
+	}
+	return outbox.Send(ctx, l.job())
+}
+
 func withSQL(client *ftqueue.Client, db *sql.DB, l line) error {
 	tx, err := db.BeginTx(ctx, nil)
 	if err != nil {
@@ -79,7 +99,7 @@ func withSQL(client *ftqueue.Client, db *sql.DB, l line) error {
 	if _, err := tx.ExecContext(ctx, insert, l.Order); err != nil {
 		return err
 	}
-	if err := ftqueue.SQLOutbox(client, tx).Send(ctx, l.job()); err != nil || l.Rollback {
+	if err := l.write(ftqueue.SQLOutbox(client, tx)); err != nil || l.Rollback {
 		return err
 	}
 	return tx.Commit()
@@ -94,7 +114,7 @@ func withPgx(client *ftqueue.Client, db *pgx.Conn, l line) error {
 	if _, err := tx.Exec(ctx, insert, l.Order); err != nil {
 		return err
 	}
-	if err := ftqueue.PgxOutbox(client, tx).InTable("public.ftqueue_outbox").Send(ctx, l.job()); err != nil || l.Rollback {
+	if err := l.write(ftqueue.PgxOutbox(client, tx).InTable("public.ftqueue_outbox")); err != nil || l.Rollback {
 		return err
 	}
 	return tx.Commit(ctx)

@@ -14,8 +14,9 @@ from google.protobuf.message import DecodeError
 from .._plain import convert, pb
 from .._plain.steps import run
 from ..client import Client
-from ..errors import Error, InvalidRequest, Unavailable
+from ..errors import Error, InvalidRequest, NotFound, Unavailable
 from ..values import Seconds
+from . import control
 from .health import serve_in_thread
 from .table import Locked, QueryFailed, Row, Table
 from .watchdog import Watchdog
@@ -146,6 +147,9 @@ class Relay:
 
     def _send(self, rows: list[Row], pace: _Pace) -> None:
         first, items = rows[0], []
+        if len(rows) == 1 and (fields := control.decode(first)):
+            self._control(first, fields, pace)
+            return
         for row in rows:
             try:
                 items.append(pb.NewItem.FromString(bytes(row.item)))
@@ -159,9 +163,6 @@ class Relay:
         try:
             run(self._client._session.call_once("Commit", pb.CommitRequest(pushes=[batch]), request_id))
         except Error as error:
-            # A full or forbidden queue holds up only its own rows.
-            is_of_all = isinstance(error, Unavailable) or error.code == "UNAUTHENTICATED"
-            self._cluster_problem = str(error) if is_of_all else ""
             self._failed(rows, pace, error)
         else:
             self._cluster_problem = ""
@@ -171,7 +172,29 @@ class Relay:
             self._table.delete(first.batch)
             pace.limit, pace.pause = min(2 * pace.limit, convert.MAX_ITEMS), 0
 
+    def _control(self, row: Row, fields: control.Fields, pace: _Pace) -> None:
+        self._cluster_problem = ""
+        try:
+            item = run(control.step(self._client._session, row, fields))
+        except Error as error:
+            is_full = error.reason == "SIGNALS_FULL" and row.refusals >= control.MAX_REFUSALS
+            if isinstance(error, NotFound) and fields["call"] == "cancel":
+                self._table.delete(row.batch)
+            elif isinstance(error, NotFound) or error.reason == "JOB_DEAD" or is_full:
+                self._set_dead([row], str(error))
+            else:
+                self._failed([row], pace, error)
+        else:
+            if item:
+                self._table.rewrite(row.batch, item)
+            else:
+                self._table.delete(row.batch)
+            pace.pause = 0
+
     def _failed(self, rows: list[Row], pace: _Pace, error: Error) -> None:
+        # A full or forbidden queue holds up only its own rows.
+        is_of_all = isinstance(error, Unavailable) or error.code == "UNAUTHENTICATED"
+        self._cluster_problem = str(error) if is_of_all else ""
         # A proxy's refusal says nothing of the rows: another route may have stored them.
         first, is_invalid = rows[0], isinstance(error, InvalidRequest) and "http_status" not in error.metadata
         if error.reason == "REQUEST_REUSED" or (is_invalid and len(rows) == 1):

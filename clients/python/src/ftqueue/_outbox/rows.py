@@ -7,11 +7,14 @@ from collections.abc import Iterator, Mapping
 from datetime import timedelta
 from typing import Any
 
+from .._flows import signals
 from .._plain import clock, convert
 from .._tasks import events, limits
 from .._tasks.app import App
 from .._tasks.task import Task
+from .._tasks.transaction import _LONGEST_SIGNAL
 from ..values import ItemOptions, NewItem
+from . import control
 
 Rows = list[dict[str, Any]]
 
@@ -19,8 +22,7 @@ Rows = list[dict[str, Any]]
 @contextlib.contextmanager
 def of_jobs(app: App, task: Task[Any], items: list[NewItem]) -> Iterator[Rows]:
     """`app` is the one through which the relay sends."""
-    if task._app.client is not app.client and set(task._app.client._endpoints) != set(app.client._endpoints):
-        raise ValueError(f"cannot send {task.name}: its app has other endpoints than the app of the outbox")
+    _check_app(app, task)
     with task._sending(items) as (_, whole):
         try:
             limits.check_name("queue", task.queue)
@@ -41,6 +43,29 @@ def of_event(
         except ValueError as error:
             raise ValueError(f"cannot publish to {topic!r}: {error}") from None
         yield [row | {"event_group": _digest(item.group) if item.group else None}]
+
+
+@contextlib.contextmanager
+def of_call(app: App, task: Task[Any], key: str, signal: tuple[Any, object] | None = None) -> Iterator[Rows]:
+    """A cancel, unless it has the name and the value of a signal."""
+    _check_app(app, task)
+    if not key or not isinstance(key, str):
+        raise TypeError("the outbox names a job by its key, a string that is not empty")
+    limits.check_name("queue", task.queue)
+    fields = {"call": "cancel", **task._which(None, key)}
+    if signal:
+        name, body = signals.encoded(*signal)
+        limits.check_name("signal", name)
+        if len(body) > _LONGEST_SIGNAL:
+            raise ValueError(f"the value of the signal {name!r} has {len(body):,} bytes, but can have up to 16 KiB")
+        fields |= {"call": "signal", "name": name, "text": body.decode()}
+    # A row with a request_id is a batch of its own.
+    yield [{"target": f"queue:{task.queue}", "item": control.encode(fields), "request_id": fields["call"]}]
+
+
+def _check_app(app: App, task: Task[Any]) -> None:
+    if task._app.client is not app.client and set(task._app.client._endpoints) != set(app.client._endpoints):
+        raise ValueError(f"cannot send {task.name}: its app has other endpoints than the app of the outbox")
 
 
 def _row(target: str, item: NewItem, request_id: str | None, at: int) -> dict[str, Any]:

@@ -115,6 +115,10 @@ class Table:
         change = "UPDATE {} SET batch = NULL, refusals = refusals + 1, error = :error WHERE batch = :batch"
         self._run(change, batch=batch, error=error)
 
+    def rewrite(self, batch: str, item: bytes) -> None:
+        """Its only row waits again. Of several relays with this batch, the first one decides."""
+        self._run("UPDATE {} SET batch = NULL, item = :item, error = '' WHERE batch = :batch", batch=batch, item=item)
+
     def share_refusals(self, row: Row) -> None:
         """Raises the count of the waiting rows with this row's request_id. It reads the backlog of the row's target."""
         change = """UPDATE {} SET refusals = :refusals WHERE dead = FALSE AND target = :target

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, ParamSpec, TypeAlias, Unpack
 
 import sqlalchemy as sa
 
-from .. import App, ItemOptions, Task
+from .. import App, ItemOptions, Task, TypedSignal
 from .._outbox import rows
 from .._outbox.relay import Relay, RelayOptions
 from . import _table
@@ -84,6 +84,29 @@ class Outbox:
         """`publish` for asyncio."""
         await self._insert_async(session, rows.of_event(self._app, topic, arguments, request_id, options))
 
+    def signal(
+        self, session: _Session, task: Task[Any], key: str, name: str | TypedSignal[Any], value: object = None
+    ) -> None:
+        """Writes a `Task.signal` by key. It comes after the earlier sends to its queue, and before the later ones.
+
+        If the relay finds no such job, the row stays in the table as dead. It raises as `send` does.
+        """
+        self._insert(session, rows.of_call(self._app, task, key, (name, value)))
+
+    async def signal_async(
+        self, session: _AsyncSession, task: Task[Any], key: str, name: str | TypedSignal[Any], value: object = None
+    ) -> None:
+        """`signal` for asyncio."""
+        await self._insert_async(session, rows.of_call(self._app, task, key, (name, value)))
+
+    def cancel(self, session: _Session, task: Task[Any], key: str) -> None:
+        """Writes a `Task.cancel` by key, in order like a `signal`. If there is no such job, it does nothing."""
+        self._insert(session, rows.of_call(self._app, task, key))
+
+    async def cancel_async(self, session: _AsyncSession, task: Task[Any], key: str) -> None:
+        """`cancel` for asyncio."""
+        await self._insert_async(session, rows.of_call(self._app, task, key))
+
     def relay(self, engine: sa.Engine | sa.Connection, **options: Unpack[RelayOptions]) -> None:
         """Sends committed rows to the cluster until it is stopped. Only a test that never commits gives a connection."""
         self._relay(engine, None, options)
@@ -112,7 +135,7 @@ class Outbox:
         with sending as new:
             if new and asyncio.iscoroutine(result := session.execute(self._inserting, new)):
                 result.close()
-                raise TypeError("an async session needs send_async, send_many_async or publish_async")
+                raise TypeError("an async session needs the methods that end in _async, such as send_async")
 
     async def _insert_async(self, session: _AsyncSession, sending: AbstractContextManager[rows.Rows]) -> None:
         with sending as new:

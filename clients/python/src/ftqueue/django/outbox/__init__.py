@@ -14,7 +14,7 @@ from django.apps import apps as registry
 from django.core.exceptions import ImproperlyConfigured
 from django.db import transaction
 
-from ... import ItemOptions, NewItem, Task
+from ... import ItemOptions, NewItem, Task, TypedSignal
 from ..._outbox import rows
 from ..._outbox.relay import Relay, RelayOptions
 from ..._outbox.table import Table
@@ -26,6 +26,8 @@ from . import _database
 __all__ = [
     "Outbox",
     "RelayOptions",
+    "cancel",
+    "cancel_async",
     "publish",
     "publish_async",
     "relay",
@@ -33,6 +35,8 @@ __all__ = [
     "send_async",
     "send_many",
     "send_many_async",
+    "signal",
+    "signal_async",
 ]
 
 P = ParamSpec("P")
@@ -88,6 +92,25 @@ class Outbox:
         """`publish` for asyncio."""
         await sync_to_async(self.publish)(topic, arguments, request_id=request_id, **options)
 
+    def signal(self, task: Task[Any], key: str, name: str | TypedSignal[Any], value: object = None) -> None:
+        """Writes a `Task.signal` by key. It comes after the earlier sends to its queue, and before the later ones.
+
+        If the relay finds no such job, the row stays in the table as dead. It raises as `send` does.
+        """
+        self._insert(rows.of_call(get_app(), task, key, (name, value)))
+
+    async def signal_async(self, task: Task[Any], key: str, name: str | TypedSignal[Any], value: object = None) -> None:
+        """`signal` for asyncio."""
+        await sync_to_async(self.signal)(task, key, name, value)
+
+    def cancel(self, task: Task[Any], key: str) -> None:
+        """Writes a `Task.cancel` by key, in order like a `signal`. If there is no such job, it does nothing."""
+        self._insert(rows.of_call(get_app(), task, key))
+
+    async def cancel_async(self, task: Task[Any], key: str) -> None:
+        """`cancel` for asyncio."""
+        await sync_to_async(self.cancel)(task, key)
+
     def relay(self, **options: Unpack[RelayOptions]) -> None:
         """Sends committed rows to the cluster until it is stopped."""
         Relay(get_app().client, self._table, options).run()
@@ -132,4 +155,8 @@ send_many = _default.send_many
 send_many_async = _default.send_many_async
 publish = _default.publish
 publish_async = _default.publish_async
+signal = _default.signal
+signal_async = _default.signal_async
+cancel = _default.cancel
+cancel_async = _default.cancel_async
 relay = _default.relay

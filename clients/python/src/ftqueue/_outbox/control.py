@@ -1,0 +1,70 @@
+"""Rows that hold a signal or a cancel. docs/reference/outbox.md has their format.
+
+Such a row takes two batches. The first finds the jobs with its key, and writes their ids to the row. The second acts on
+those ids. A call by key could come late, from a slow relay, and reach the job of a later row.
+"""
+
+import contextlib
+import json
+from typing import Any
+
+from .._plain import flows, pb, queues
+from .._plain.session import Session
+from .._plain.steps import Steps
+from ..errors import NotFound
+from .table import Row
+
+# The first byte of its item. No protobuf message begins with it, so no relay takes the row for a job.
+_MARK = b"\0"
+# How often a signal is tried again while its job has no room: for about 3 s. That job must not hold up its queue for longer.
+MAX_REFUSALS = 5
+Fields = dict[str, Any]
+
+
+def encode(fields: Fields) -> bytes:
+    return _MARK + json.dumps(fields).encode()
+
+
+def decode(row: Row) -> Fields | None:
+    """None for a job, and for an item that cannot be decoded."""
+    with contextlib.suppress(LookupError, TypeError, ValueError):
+        fields: Fields = json.loads(bytes(row.item[1:])) if bytes(row.item[:1]) == _MARK else {}
+        # An empty key would be no filter.
+        if fields["call"] in ("signal", "cancel") and fields["key"]:
+            # This checks the types.
+            pb.SendSignalRequest(key=fields["key"], key_scope=fields["key_scope"], topics=fields.get("topics"))
+            return fields
+    return None
+
+
+def step(session: Session, row: Row, fields: Fields) -> Steps[bytes | None]:
+    """Returns the row's next item, or None if it is done."""
+    queue = row.target.partition(":")[2]
+    if not fields.get("ids"):
+        return encode(fields | {"ids": (yield from _find(session, queue, fields)), "once": row.batch})
+    for id in fields["ids"]:
+        if fields["call"] == "signal":
+            body = (fields.get("text") or "").encode()
+            yield from flows.signal(session, queue, {"id": id}, fields["name"], body, fields["once"])
+        else:
+            with contextlib.suppress(NotFound):
+                yield from flows.cancel(session, queue, {"id": id})
+    return None
+
+
+def _find(session: Session, queue: str, fields: Fields) -> Steps[list[int]]:
+    """For a signal, the oldest live job, or else the newest. For a cancel all, newest first, or a successor could begin."""
+    key, scope, is_signal = fields["key"], fields["key_scope"], fields["call"] == "signal"
+    search = pb.FindItemsRequest(queue=queue, filter={"key": key})
+    found = yield from queues.list_pages(session, "FindItems", search, None, lambda page: page.items)
+    jobs = [job for job in found if not scope or job.key_scope in ("", scope)]
+    ids = [job.id for job in jobs if not is_signal or job.state != job.STATE_DEAD]
+    if is_signal and ids:
+        return ids[:1]
+    # This one also finds an event or a dead letter.
+    request = pb.GetJobRequest(queue=queue, key=key, key_scope=scope, topics=fields.get("topics"))
+    if (newest := (yield from session.call("GetJob", request))).HasField("item"):
+        ids.append(newest.id)
+    if not ids:
+        raise NotFound(f"no job of {scope} has the key {key}", reason="ITEM_NOT_FOUND", outcome="executed")
+    return sorted(set(ids), reverse=True)
