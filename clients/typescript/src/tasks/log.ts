@@ -47,7 +47,7 @@ export class Log {
   readonly #passed = new Set<string>();
   readonly #names = new Set<string>();
   #running?: Entry;
-  /** How the run ends, even if the function catches it. If the job goes on later, the function must not see it. */
+  /** How the run ends, even if the function catches it. The function does not see a hidden one, such as a wait. */
   #ending?: { error: unknown; isHidden?: boolean };
   /** How long a checkpoint was that an earlier run could not save. */
   #needed: number;
@@ -93,7 +93,10 @@ export class Log {
       } catch (error) {
         const cure = "give waitFor a timeout, or use waitForAny";
         if (isRaced && error instanceof Wait && error.until && wanted.call !== "spawn")
-          this.#ending ??= { error: new Reject(`${what} cannot be in a race, because a wait ends the function: ${cure}`) };
+          this.#ending ??= {
+            error: new Reject(`${what} cannot be in a race, because a wait ends the function: ${cure}`),
+            isHidden: true,
+          };
         this.#ending ??= { error, isHidden: [Wait, Misfit, Mistake].some((kind) => error instanceof kind) };
         if (this.#ending.isHidden) return this.host.leave(this.#ending.error);
         this.host.tolerate(this.#ending.error);
