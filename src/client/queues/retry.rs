@@ -8,7 +8,7 @@ use crate::client::{CallError, Client};
 use crate::model::operation::work::limits::MAX_TOUCHED;
 use crate::net::proto::change_jobs_request::Change;
 use crate::net::proto::left_dead::Reason;
-use crate::net::proto::{self, ChangeJobsRequest, RetryItemsRequest};
+use crate::net::proto::{self, ChangeJobsRequest};
 
 const PAGE: u32 = MAX_TOUCHED as u32;
 
@@ -117,14 +117,6 @@ impl Client {
         let done = self.change_in_bulk(request, |page| progress(page.changed)).await?;
         self.note_skipped(done.skipped, done.left_dead);
         Ok(done.changed)
-    }
-
-    /// Retries up to 100 dead jobs with these ids, or else the first 1,000 that have failed. Gives their number.
-    pub(crate) async fn retry_some(&self, queue: &str, ids: &[u64]) -> Result<u32, CallError> {
-        let request = RetryItemsRequest { queue: queue.to_owned(), ids: ids.to_vec() };
-        let answer = self.call(request).await.typed(Some)?.answer;
-        self.note_skipped(answer.skipped, answer.left_dead);
-        Ok(answer.retried)
     }
 
     /// How many jobs the retries and moves of this client and its clones have left dead so far. [`Self::left_dead`] says why.
