@@ -72,11 +72,11 @@ def test_a_default_is_an_empty_container_or_a_default_object_but_not_what_anothe
     assert across(Old, new, new(cents=1)) == Old(cents=1)
     nested = dataclass("Line", cents=(int,), options=(options, field(default_factory=options)))
     assert across(Old, nested, nested(cents=1)) == Old(cents=1)
-    numbered = dataclass("Line", cents=(int,), n=(int, field(default_factory=(numbers := itertools.count()).__next__)))
+    numbered = dataclass("Line", cents=(int,), n=(int, field(default_factory=(numbers := itertools.count(1)).__next__)))
     for value in new(cents=1, tags=["a"]), nested(cents=1, options=options(fast=True)), numbered(cents=1):
         with pytest.raises(ValueError, match="unexpected keyword"):
             across(Old, type(value), value)
-    assert next(numbers) == 1
+    assert next(numbers) == 2
 
 
 def test_a_model_goes_by_aliases_and_values():
@@ -89,7 +89,7 @@ def test_a_model_goes_by_aliases_and_values():
 
 
 def test_a_new_class_does_not_become_an_old_one():
-    refund = dataclass("Refund", cents=(int,), reason=(str, ""))
+    refund = dataclass("Refund", cents=(int,), reason=(str, "unknown"))
     for value in [refund(cents=1)], [Old(cents=1), refund(cents=1)]:
         with pytest.raises(ValueError, match="reason"):
             across(list[Old], list[Old | refund], value)
@@ -197,3 +197,20 @@ def test_the_notes_of_defaults_never_fill_a_checkpoint(ftqueue_fake):
     rows.send()
     ftqueue_fake.run(app)
     assert got == [row()] * 200
+
+
+@pytest.mark.parametrize("kind", [dataclass, model])
+@pytest.mark.parametrize("extra", [None, False, 0, "", [], {}, True, 1, "x", [0], {"a": None}])
+def test_an_unknown_field_from_any_sender_is_ignored_only_if_it_is_empty(ftqueue_fake, kind, extra):
+    app, got = ftqueue.App(), []
+    line, other = kind("Line", cents=(int, 5)), kind("Other", text=(str,))
+
+    @app.task
+    def charge(job, lines: list[other | line], count=1):
+        got.append((lines, count))
+
+    for body in ({"lines": [{"cents": 0}], "gift": extra}, {"lines": [{"cents": 0, "gift": extra}]}):
+        app.client.send("default", json.dumps(body | {"count": 0}), headers={"task": "charge"})
+    ftqueue_fake.run(app, raise_errors=False)
+    assert got == ([] if extra else [([line(cents=0)], 0)] * 2)
+    assert [(it.state, it.attempts) for it in app.client.list_items("default")] == [("delayed", 0)] * 2 * bool(extra)

@@ -12,7 +12,6 @@ from support import TIMEOUT, counts, until
 import ftqueue
 from ftqueue._plain import pb
 from ftqueue._plain.steps import run
-from ftqueue._tasks import misfit
 from ftqueue._tasks.declarer import Declarer
 
 pytestmark = pytest.mark.ftqueue(replicas=1)
@@ -399,7 +398,7 @@ def test_a_setting_that_the_code_has_lost_is_an_operators_again(cluster, client)
     assert list(client.get_queue("default").overrides.settings) == ["lease"]
 
 
-def test_what_only_a_new_worker_can_run_waits_for_it(cluster, client, monkeypatch):
+def test_what_only_a_new_worker_can_run_waits_for_it(cluster, client):
     before, after, done = ftqueue.App(), ftqueue.App(), []
     before.queue("default", max_attempts=1)
     before.task(lambda job, to: None, name="mail")
@@ -417,17 +416,11 @@ def test_what_only_a_new_worker_can_run_waits_for_it(cluster, client, monkeypatc
     ship_on.send(date(2030, 1, 2))
     newer = after.task(lambda job: done.append("newer"), name="newer")
     newer.send()
-    monkeypatch.setattr(misfit, "_SHORTEST", 60)
     before.run(until_empty=True)
     assert [(item.state, item.attempts) for item in client.list_items("default")] == [("delayed", 0)] * 3
     client.change_items("default", "retry_now", [1, 2, 3])
     cluster.run(after)
     assert sorted(done) == ["mail", "newer", "ship"]
-
-    monkeypatch.setattr(misfit, "_PATIENCE", 0)
-    newer.send()
-    before.run(until_empty=True)
-    assert counts(client, "default") == (0, 0, 0, 1)
 
 
 def limited_app(rates, client):

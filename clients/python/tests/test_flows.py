@@ -10,6 +10,7 @@ import operator
 import random
 import time
 from dataclasses import dataclass
+from datetime import datetime
 from decimal import Decimal
 
 import pytest
@@ -259,17 +260,15 @@ MISTAKES = [
         "'a' is used twice: in a loop, give each step and spawn its own",
         lambda job, echo: (job.step("a", int), swallow(job.spawn, "a", echo, [])),
     ),
-    ("caught the wait", lambda job, echo: (job.spawn("a", echo, numbers(1)), swallow(job.join))),
-    ("caught the wait", lambda job, echo: (job.spawn("a", echo, numbers(1)), swallow(job.join), 1 / 0)),
-    ("caught the wait", lambda job, echo: (job.spawn("a", echo, numbers(1)), swallow(job.join), job.step("b", int))),
-    ("code changed: this run returns", lambda job, echo: job.item.saved or job.spawn("a", echo, numbers(1))),
-    ("code changed", lambda job, echo: job.spawn("a", echo, numbers(1), results=not job.item.saved)),
-    ("input differs", lambda job, echo: job.spawn("a", echo, iter(numbers(1) * (2 if job.item.saved else 1)))),
-    ("input differs", lambda job, echo: job.spawn("a", echo, iter(numbers(1) * (1 if job.item.saved else 2)))),
     ("one at a time", lambda job, echo: job.step("a", job.step, "b", int)),
     ("went on", lambda job, echo: swallow(job.spawn, "a", echo, ({"n": 1 // n} for n in (1, 0)))),
     ("outside the step", lambda job, echo: job.step("a", job.then, echo, 1)),
-    ("64 KiB", lambda job, echo: job.step("a", str, "x" * 70_000)),
+    ("step 'a' has over 1 MiB", lambda job, echo: job.step("a", str, "x" * (1 << 20))),
+    ("fold 'a' the checkpoint has", lambda job, echo: job.fold("a", echo, numbers(1), "x" * 70_000, max)),
+    ("cannot send echo", lambda job, echo: job.send("a", echo, m=1)),
+    ("'a' is used twice", lambda job, echo: (job.step("a", int), job.send("a", echo, 1))),
+    ("with a time zone", lambda job, echo: job.sleep_until(datetime.fromisoformat("2030-01-01"))),
+    ("8 names", lambda job, echo: job.wait_for_any(list("abcdefghi"))),
     ("value of step 'a'", lambda job, echo: job.step("a", object)),
     ("await is missing", lambda job, echo: job.step("a", asyncio.sleep, 0)),
     ("cannot send echo", lambda job, echo: job.spawn("a", echo, [1])),
@@ -293,32 +292,44 @@ def test_a_mistake_makes_the_job_dead_at_once(ftqueue_fake, app, echo, text, mis
     assert text in job.last_error
 
 
-@pytest.mark.parametrize("swallows", [False, True])
-@pytest.mark.parametrize(("kind", "attempts"), [(OSError, 2), (ftqueue.Reject, 1)])
-def test_the_error_of_a_step_stands_if_other_calls_follow(ftqueue_fake, caplog, kind, attempts, swallows):
+@pytest.mark.parametrize(
+    ("text", "change"),
+    [
+        ("code changed", lambda job, echo: job.spawn("a", echo, numbers(1), results=not job.item.saved)),
+        ("input differs", lambda job, echo: job.spawn("a", echo, numbers(1) * (2 if job.item.saved else 1))),
+        ("input differs", lambda job, echo: job.spawn("a", echo, numbers(1) * (1 if job.item.saved else 2))),
+    ],
+)
+def test_a_spawn_that_differs_waits_for_other_code(ftqueue_fake, app, echo, text, change):
+    parent = app.task(lambda job: change(job, echo), name="parent")
+    parent.send()
+    ftqueue_fake.run(app)
+    [job] = ftqueue_fake.sent(parent)
+    assert (job.state, job.attempts) == ("delayed", 0) and text in job.last_error
+
+
+def test_the_error_of_a_step_stands_if_other_calls_follow_and_it_is_not_final(ftqueue_fake):
+    tried = []
     app = ftqueue.App()
 
-    def fail():
+    def fail(name):
+        tried.append(name)
         try:
             int("x")
         except ValueError:
-            raise kind  # Its implicit context must survive.
+            raise OSError  # Its implicit context must survive.
 
     @app.task(max_attempts=2)
     def task(job):
         for name in "abc":
             # A refusal must end such a loop. That can be endless, or take c for a failed step.
-            with contextlib.suppress(Exception if swallows else kind):
-                job.step(name, fail)
+            with contextlib.suppress(Exception):
+                job.step(name, fail, name)
 
     task.send()
-    for _ in range(2):
-        ftqueue_fake.run(app, raise_errors=False)
-        ftqueue_fake.advance(3600)
-    [job] = ftqueue_fake.sent(task)
-    assert (job.state, job.attempts) == ("dead", attempts)
-    assert job.last_error.startswith(f"{kind.__name__}; while handling ValueError")
-    assert ("step 'b'" in caplog.text, "step 'c'" in caplog.text) == (True, False)
+    job = ftqueue_fake.run_one(app, raise_errors=False)
+    assert (job.state, job.attempts, tried) == ("delayed", 1, ["a"])
+    assert job.last_error.startswith("OSError; while handling ValueError")
 
 
 @pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")

@@ -3,13 +3,11 @@
 import asyncio
 import contextlib
 import logging
-from types import SimpleNamespace
 
 import pytest
 from support import TIMEOUT
 
 import ftqueue
-from ftqueue._flows import pause
 from ftqueue.testing import Cluster, redirect_apps
 
 
@@ -63,17 +61,6 @@ def test_a_backlog_of_parents_drains_early_flows_first_and_leaves_room(caplog):
         work_until(app, is_over, raise_errors=True)
     assert "no child fits into" in caplog.text
     assert sorted(set(ran)) == sorted(ran) and len(ran) == 900 and finished[0] < 300
-
-
-def test_refused_parents_return_far_enough_apart_for_children_to_run(monkeypatch):
-    monkeypatch.setattr(pause, "_last_turn", 0.0)
-    monkeypatch.setattr(pause, "_last_left", 0.0)
-    # All runs began together, and one ends every 0.1 s.
-    ends = (number / 10 for number in range(1, 1001))
-    monkeypatch.setattr(pause, "time", SimpleNamespace(monotonic=lambda: 0.0, process_time=ends.__next__))
-    item = SimpleNamespace(push_time=None, due_time=None, saved=None)
-    delays = [pause.snooze_for_turn(item, "no child fits", began=0.0).delay for _ in range(1000)]
-    assert delays[0] == 10 and delays[499] == pytest.approx(250) and max(delays) == 300
 
 
 def test_jobs_whose_checkpoints_have_filled_the_disk_can_finish(caplog):

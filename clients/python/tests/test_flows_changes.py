@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pydantic
 import pytest
-from support import TIMEOUT, python, running, until
+from support import TIMEOUT, running, until
 from test_flows import app, echo, either, numbers  # noqa: F401 - fixtures
 
 import ftqueue
@@ -19,12 +19,6 @@ from ftqueue._flows.fields import Fields
 
 pytestmark = pytest.mark.ftqueue(replicas=1)
 # ruff: noqa: F811 - the fixtures
-
-
-@pytest.fixture
-def deploy(monkeypatch):
-    monkeypatch.setenv("FTQUEUE_CODE_VERSION", "old")
-    return lambda name: monkeypatch.setenv("FTQUEUE_CODE_VERSION", name)
 
 
 def edit_checkpoint(fake, change):
@@ -73,7 +67,7 @@ def test_the_order_of_sets_and_keys_and_a_new_field_kill_no_flow(ftqueue_fake, a
     id = parent.send()
     ftqueue_fake.run_one(app)
     if lacks_fields:
-        edit_checkpoint(ftqueue_fake, lambda whole: (whole.pop("code"), whole["log"][0].pop("fields")))
+        edit_checkpoint(ftqueue_fake, lambda whole: whole["log"][0].pop("fields"))
     ftqueue_fake.run(app)
     assert parent.result(id) == list(range(6))
 
@@ -89,7 +83,7 @@ class Parcel:
     token: uuid.UUID = field(default_factory=uuid.uuid4)
 
 
-@pytest.mark.parametrize(("later", "state"), [("desk", "gone"), ("pen", "dead")])
+@pytest.mark.parametrize(("later", "state"), [("desk", "gone"), ("pen", "delayed")])
 def test_a_default_that_differs_in_each_run_kills_no_flow(ftqueue_fake, app, later, state):
     @app.task
     def child(job, parcel: Parcel):
@@ -151,22 +145,20 @@ def release(*steps):
     return app, order
 
 
-def test_a_job_waits_for_code_that_fits_and_keeps_its_timeout(ftqueue_fake, deploy):
+def test_a_job_waits_for_code_that_fits_and_keeps_its_timeout(ftqueue_fake):
     old, order = release("a")
     id = order.send()
     ftqueue_fake.run(old)
     ftqueue_fake.advance(3600)
-    deploy("bad")
     for _ in range(3):
         job = ftqueue_fake.run_one(release("a", "b")[0], order)
     assert (job.state, job.attempts) == ("delayed", 0)
     assert job.last_error.startswith("waits for a worker with other code: ") and "step 'b'" in job.last_error
-    deploy("new")
     ftqueue_fake.run_one(release("a", "late")[0], order)
     assert order.result(id) == ["a", "timeout", "late"]
 
 
-def test_a_wait_keeps_its_deadline_when_the_job_meets_other_code(ftqueue_fake, deploy):
+def test_a_wait_keeps_its_deadline_when_the_job_meets_other_code(ftqueue_fake):
     def release_that_waits(timeout, *steps):
         app = ftqueue.App()
 
@@ -183,10 +175,8 @@ def test_a_wait_keeps_its_deadline_when_the_job_meets_other_code(ftqueue_fake, d
     ftqueue_fake.run(old)
     deadline = order.status(id).wait_for.end_time
     order.signal(id, "approval", "does not fit")
-    deploy("bad")
     assert "other code" in ftqueue_fake.run_one(*release_that_waits(3600, "b")).last_error
     # The longer timeout would show if the wait began again.
-    deploy("new")
     ftqueue_fake.run_one(*release_that_waits(7200))
     # The signal has ended this wait too, so only the saved state has its deadline.
     assert abs(old.client.get_item("default", id=id).saved.wait_for.end_time - deadline).total_seconds() < 60
@@ -212,14 +202,12 @@ def release_that_scores(how, steps, **more_fields):
 
 
 @pytest.mark.parametrize("how", ["join", "fold", "unread"])
-def test_a_parent_waits_for_the_code_that_has_removed_a_field_from_a_result(ftqueue_fake, deploy, how):
+def test_a_parent_waits_for_the_code_that_has_removed_a_field_from_a_result(ftqueue_fake, how):
     steps = []
     (old, parent), (new, _) = release_that_scores(how, steps, model="m2"), release_that_scores(how, steps)
     id = parent.send()
     ftqueue_fake.run_one(old, parent)
-    deploy("new")
     ftqueue_fake.run(new, queues=["children"])
-    deploy("old")
     if how == "unread":
         assert ftqueue_fake.run_one(old, parent).state == "done"
         return
@@ -228,7 +216,6 @@ def test_a_parent_waits_for_the_code_that_has_removed_a_field_from_a_result(ftqu
         assert (job.state, job.attempts) == ("delayed", 0)
         assert job.last_error.startswith("waits for a worker with other code: the value of child 0")
         assert "'model'" in job.last_error
-    deploy("new")
     ftqueue_fake.run_one(new, parent)
     assert (parent.result(id), steps) == (1, ["step"] if how == "join" else [])
 
@@ -251,21 +238,6 @@ def test_a_parent_waits_only_for_a_field_that_a_result_lacks(ftqueue_fake, how, 
     else:
         assert (job.state, job.attempts) == ("delayed", 0)
         assert job.last_error.startswith("waits for a worker with other code: the value of child 0")
-
-
-@pytest.mark.parametrize("fits_in_between", [False, True])
-def test_a_mismatch_is_final_a_day_after_the_first(ftqueue_fake, deploy, fits_in_between):
-    (old, order), (new, _) = release("a"), release("b")
-    order.send()
-    ftqueue_fake.run(old)
-    deploy("new")
-    ftqueue_fake.run_one(new, order)
-    edit_checkpoint(ftqueue_fake, lambda whole: whole.update(mismatch=whole["mismatch"] - 86_400))
-    if fits_in_between:
-        deploy("old")
-        ftqueue_fake.run_one(old, order)
-        deploy("new")
-    assert ftqueue_fake.run_one(new, order, raise_errors=False).state == ("delayed" if fits_in_between else "dead")
 
 
 @pytest.mark.parametrize("obstacle", ["other code", "full queue"])
@@ -308,29 +280,14 @@ def test_a_child_has_the_arguments_of_its_call(ftqueue_fake):
         report.after(children)
 
 
-def test_a_checkpoint_of_another_format_is_final_after_a_day(ftqueue_fake):
+def test_a_checkpoint_of_another_format_waits_for_as_long_as_it_takes(ftqueue_fake):
     app, order = release("a")
     order.send()
     ftqueue_fake.run(app)
     edit_checkpoint(ftqueue_fake, b"offset=17")
     assert ftqueue_fake.run_one(app, order).state == "delayed"
     ftqueue_fake.advance(86_400)
-    assert ftqueue_fake.run_one(app, order, raise_errors=False).state == "dead"
-
-
-def test_the_fingerprint_follows_the_sources_and_not_the_imports(tmp_path):
-    def fingerprint(more="pass"):
-        show = "from ftqueue._flows.fingerprint import fingerprint; print(fingerprint(shop.tasks.work))"
-        return python(f"import shop.tasks; {more}; {show}", cwd=tmp_path)
-
-    (tmp_path / "shop").mkdir()
-    (tmp_path / "shop/tasks.py").write_text("def work(job): ...")
-    (tmp_path / "lazy.py").write_text("")
-    first = fingerprint()
-    assert fingerprint("import lazy") == first
-    # A process whose files are replaced under it must not take the new code for its own.
-    during = fingerprint("import ftqueue, time; time.sleep(0.05); open('lazy.py', 'w').write('x = 1')")
-    assert len({first, during, fingerprint()}) == 3
+    assert ftqueue_fake.run_one(app, order, raise_errors=False).state == "delayed"
 
 
 def test_each_step_can_fail_once_and_common_values_keep_their_classes(either, app):

@@ -117,14 +117,16 @@ def test_a_step_that_finds_no_space_costs_no_attempt_and_waits_until_its_value_f
 
     id = task.send()
     with proxy(cluster, Save=save):
-        app.run(until_empty=True, retry_at_once=True)
+        while task.status(id).state not in ("done", "dead"):
+            app.client.change_items("default", "retry_now", [id])
+            app.run(until_empty=True)
     assert task.result(id, timeout=0) == 1000 and len(set(map(len, refused))) == 1
     assert len(calls) == 2 and f"no space for a checkpoint of {len(refused[0])} bytes" in calls[1]
 
 
 def test_a_parent_without_space_for_children_saves_nothing_and_frees_its_slot(cluster, client, app, echo):
     def save(request, send):
-        raise Refusal("RESOURCE_EXHAUSTED", "ITEMS_FULL", outcome="not_executed")
+        raise Refusal("RESOURCE_EXHAUSTED", "ITEMS_FULL", outcome="not_executed", fits="3")
 
     end = app.task(lambda job, results: None, name="end", max_attempts=1)
     id = end.after(echo, [{"n": 1}] * 4).send()
@@ -132,14 +134,14 @@ def test_a_parent_without_space_for_children_saves_nothing_and_frees_its_slot(cl
         app.run(until_empty=True)
     sizes = [sum(len(it.items) for it in each.children) for each in replica.requests if type(each) is pb.SaveRequest]
     job = client.get_item("default", id=id)
-    assert set(sizes) == {4, 2, 1} and (job.attempts, job.saved) == (0, None) and "no child fits into" in job.last_error
+    assert set(sizes) == {4, 3} and (job.attempts, job.saved) == (0, None) and "no child fits into" in job.last_error
 
 
 def test_a_refused_save_that_is_executed_late_doubles_no_child(cluster, app, echo):
     def save(request, send):
         response = send(request)
         if sum(len(batch.items) for batch in request.children) > 2:
-            raise Refusal("RESOURCE_EXHAUSTED", "QUEUE_AT_LIMIT", sequence="1", queue="default")
+            raise Refusal("RESOURCE_EXHAUSTED", "QUEUE_AT_LIMIT", sequence="1", queue="default", fits="2")
         return response
 
     end = app.task(lambda job, results: results, name="end", keep_result=60)

@@ -1,6 +1,7 @@
-"""What holds for each task: its own keys and attempts, stubs, dead letters, large sends and skipped children."""
+"""What holds for each task: its own keys and attempts, external tasks, dead letters, large sends and skipped children."""
 
 import asyncio
+import itertools
 import operator
 import secrets
 import subprocess
@@ -227,95 +228,84 @@ def test_none_as_a_failure_handler_or_a_cron_means_that_the_task_has_none():
     assert list(app.tasks) == ["mail"] and not app._declared.queue_names()
 
 
-@pytest.mark.parametrize(("work", "left"), [(None, 1), (True, 0)])
-def test_a_worker_acks_no_job_of_another_language(shared, work, left):
+def test_a_worker_acks_no_job_of_another_language(fake_or_shared):
     app = ftqueue.App(name="shop")
-    client = app.client
-    app.queue("pdf", work=work)
-
-    @app.task(queue="pdf", on_failure=None if left else lambda job, failure, arguments: None)
-    def render(job, page): ...
-
-    @app.task(on_failure=lambda job, failure, arguments: None)
-    def order(job):
-        render.send(page=7)
-
-    order.send()
-    app.run(until_empty=True)
-    assert (counts(client, "default"), counts(client, "pdf")) == ((0, 0, 0, 0), (left, 0, 0, 0))
+    render = app.task("render", queue="pdf")
+    app.task(lambda job: job.then(render, page=7, job="cover"), name="order").send()
+    fake_or_shared.run(app)
+    assert (counts(app.client, "default"), counts(app.client, "pdf")) == ((0, 0, 0, 0), (1, 0, 0, 0))
+    assert app.client.list_items("pdf")[0].body == b'{"page":7,"job":"cover"}'
     assert not [it for it in app._differences() if it.drift]
 
 
-def test_a_worker_gives_back_the_jobs_of_another_language_in_its_own_queue(shared):
+@pytest.mark.parametrize("work", [None, True])
+def test_a_worker_gives_back_the_jobs_of_another_language_in_its_own_queue(fake_or_shared, work):
     app = ftqueue.App(name="shop")
+    app.queue("default", work=work)
 
-    @app.task
-    def render(job): ...
-
-    @app.task
+    @app.task(external=True)
     def translate(job) -> str:
-        """Another team runs this one."""
-        raise NotImplementedError
+        return "It never runs."
 
-    for task in (render, translate, app.task(lambda job: None, name="own")):
+    @app.task
+    def own(job): ...
+
+    for task in (app.task("render"), translate, own):
         task.send()
-    app.run(until_empty=True)
+    fake_or_shared.run(app, raise_errors=False)
     left = [(it.task, it.state, it.attempts) for it in app.client.list_items("default")]
     assert left == [("render", "delayed", 0), ("translate", "delayed", 0)]
 
 
-def only_a_docstring(job) -> None:
-    """Node runs this one."""
-
-
-def raises_with_a_message(job) -> None:
-    raise NotImplementedError("Node runs this one")
-
-
-def passes_for_a_result(job) -> str:
-    pass
-
-
-def ping(job) -> None:
-    pass
-
-
-@pytest.mark.parametrize("function", [only_a_docstring, raises_with_a_message, passes_for_a_result])
-def test_other_bodies_that_stand_for_another_language(shared, function):
+@pytest.mark.parametrize("option", [{"on_failure": lambda job, failure, arguments: None}, {"topics": "paid"}])
+def test_an_option_that_no_worker_would_apply_to_an_external_task_is_refused(option):
     app = ftqueue.App(name="shop")
-    app.task(lambda job: None, name="own")
-    app.task(function, queue="pdf").send()
-    app.run(until_empty=True)
-    assert counts(app.client, "pdf") == (1, 0, 0, 0)
+    with pytest.raises(ValueError, match="of the task render.*the program that runs"):
+        app.task("render", **option)
+    assert not app.tasks
 
 
 @pytest.mark.parametrize(
-    ("others_in", "work", "warnings"), [("other", None, 1), ("other", True, 0), ("default", None, 0), ("", None, 0)]
+    ("options", "delays"),
+    [
+        ({"retry_delay": 30, "max_retry_delay": 100}, [30, 60, 100, 100]),
+        ({"retry_delay": 400}, [400, 600, 600, 600]),
+        ({"retry_delay": 3600}, [3600] * 4),
+        ({"max_retry_delay": 12}, [5, 10, 12, 12]),
+    ],
 )
-def test_a_task_that_only_passes_runs_and_warns_in_a_queue_of_its_own(shared, caplog, others_in, work, warnings):
-    app = ftqueue.App(name="shop")
-    app.queue("default", work=work)
-    if others_in:
-        app.task(lambda job: None, name="own", queue=others_in)
-    app.task(ping).send()
+def test_a_task_has_its_own_retry_delays(ftqueue_fake, options, delays):
+    app, times = ftqueue.App(), []
+    app.queue("default", retry_delay=5)
+    app.task(lambda job: times.append(ftqueue_fake.now()) or 1 / 0, name="fail", max_attempts=5, **options).send()
+    ftqueue_fake.run(app, skip_delays=True, retry_at_once=False, raise_errors=False)
+    assert [(b - a).total_seconds() for a, b in itertools.pairwise(times)] == pytest.approx(delays, abs=1.5)
+
+
+def test_a_worker_adds_jitter_to_the_retry_delay_of_a_task_but_not_to_a_chosen_one(shared):
+    app = ftqueue.App()
+
+    @app.task(retry_delay=1000)
+    def fail(job, delay=None):
+        raise ftqueue.Retry(delay=delay)
+
+    fail.send_many([{"delay": 100}] + [{}] * 20)
     app.run(until_empty=True)
-    assert counts(app.client, "default") == (0, 0, 0, 0)
-    assert caplog.text.count("acks the jobs of queue 'default' without any work") == warnings
+    chosen, *others = [it.time_left for it in sorted(app.client.list_items("default"), key=lambda it: it.id)]
+    assert 40 < chosen <= 101 and 940 < min(others) < max(others) - 100 <= 1401
+    with pytest.raises(ValueError, match="retry_delay must be 1 s to 12 h"):
+        app.task(lambda job: None, retry_delay=0)
 
 
-@pytest.mark.parametrize("work", [None, False])
-def test_a_failure_handler_that_no_worker_would_run_is_refused(shared, work):
-    app = ftqueue.App(name="shop")
-    app.queue("pdf", work=work)
-    app.task(lambda job: None, name="own")
-
-    @app.task(queue="pdf", on_failure=lambda job, failure, arguments: None)
-    def render(job): ...
-
-    for start in (app.declare, lambda: app.run(until_empty=True)):
-        with pytest.raises(ValueError, match="on_failure of the task render.*the program that runs"):
-            start()
-    assert not app.client.list_queues()
+def test_a_debounce_runs_within_its_max_delay(ftqueue_fake):
+    app, ran = ftqueue.App(), []
+    save = app.task(lambda job, n: ran.append(n), name="save", key="k", replace=True, delay=60, max_delay=100)
+    for n in range(3):
+        save.send(n)
+        ftqueue_fake.run(app, duration=40)
+    assert ran == [2]
+    with pytest.raises(ValueError, match="max_delay needs replace"):
+        app.task(lambda job: None, max_delay=100)
 
 
 @pytest.mark.parametrize(("settings", "attempts"), [(None, 1), ({}, 1), ({"work": True}, 2)])

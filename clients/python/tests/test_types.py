@@ -67,6 +67,14 @@ def fan_out(job: ftqueue.Job) -> int:
     report.after(pages, allow_failures=True)  # wrong
     job.wait_for("g", expect=int).upper()  # wrong
     job.wait_for("g", expect=int | None)
+    number = ftqueue.TypedSignal("number", int)
+    render.signal(1, number, job.wait_for(number) + 1)
+    render.signal(1, number, "1")  # wrong
+    job.wait_for(number).upper()  # wrong
+    job.wait_for_any([number, "text", ftqueue.TypedSignal("maybe", int | None)])
+    job.send("j", render, page=1)
+    job.send("k", render, page="1")  # wrong
+    app.task("other", keep_result=60).result(app.task("another").send(page=1))
     return sum(job.join(job.spawn("h", lambda start: pages[start:]))) + job.fold("i", pages, 0, add)
 
 def without_result_types(job: ftqueue.Job, any: ftqueue.Task[...]) -> ftqueue.Joined:

@@ -7,6 +7,7 @@ import sys
 
 from . import _generated, _logger  # noqa: F401 - its logger must exist as early as `ftqueue`
 from ._flows.protocols import NewChild, Spawned
+from ._flows.signals import TypedSignal
 from ._flows.values import Joined, SpawnOptions, Waiting
 from ._plain.settings import ClientOptions
 from ._plain.status import FoundJob, JobStatus
@@ -123,6 +124,7 @@ __all__ = [
     "Subscription",
     "Task",
     "TaskOptions",
+    "TypedSignal",
     "TypedTask",
     "Unavailable",
     "Unsupported",

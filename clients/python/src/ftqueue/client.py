@@ -137,6 +137,7 @@ class Client(BaseClient):
     free_all_keys = _blocking(find.free_all_keys)
 
     save = _blocking(flows.save)
+    read_archive = _blocking(flows.read_archive)
     list_results = _blocking(flows.list_results)
     find_children = _blocking(flows.find_children)
     send_signal = _blocking(flows.send_signal)
@@ -200,6 +201,7 @@ class AsyncClient(BaseClient):
     free_all_keys = _awaited(find.free_all_keys)
 
     save = _awaited(flows.save)
+    read_archive = _awaited(flows.read_archive)
     list_results = _awaited(flows.list_results)
     find_children = _awaited(flows.find_children)
     send_signal = _awaited(flows.send_signal)

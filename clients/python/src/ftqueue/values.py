@@ -9,6 +9,7 @@ from typing import Any, Literal, NamedTuple, Self, TypedDict, TypeVar
 Seconds = float | timedelta
 State = Literal["ready", "leased", "delayed", "dead"]
 Change = Literal["retry", "retry_now", "cancel", "remove"]
+Misfit = Literal["code", "room"]
 T = TypeVar("T")
 
 
@@ -25,6 +26,7 @@ class ItemOptions(TypedDict, total=False):
     ttl: Seconds | None
     key_scope: str
     max_age: Seconds | None
+    max_delay: Seconds | None
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,6 +50,8 @@ class NewItem:
         keep_key: Its task's `keep_keys`. It counts only in a queue that has neither that setting nor `key_window`.
         key_window: Likewise its task's `key_window`.
         on_failure: Its task has a failure handler. It then gets one, even if no worker has declared that yet.
+        max_delay: With `replace`: it is due at most this long after the push of the first item that it replaces, also
+            through others. So a stream of pushes cannot delay the work for ever: 1 ms to 366 days.
     """
 
     body: bytes | str
@@ -65,6 +69,7 @@ class NewItem:
     keep_key: Seconds | None = None
     key_window: Seconds | None = None
     on_failure: bool = False
+    max_delay: Seconds | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -146,11 +151,13 @@ class SignalWait:
     Attributes:
         name: That of the signal; empty for a sleep.
         end_time: When its timeout ends, if it has one.
+        other_names: A signal with one of these ends the wait too.
     """
 
     name: str
     state: Literal["waiting", "signalled", "timed_out"]
     end_time: datetime | None
+    other_names: Sequence[str] = ()
 
 
 class _HasSteps:
@@ -195,6 +202,7 @@ class Saved:
         wait: It is not delivered while more children than this are live.
         signals: Those that it has not read, by arrival. Only from `receive` and `get_item`.
         wait_for: Its last wait for a signal or a time, until it saves a checkpoint.
+        archive_bytes: The length of what has outgrown its checkpoint.
     """
 
     version: int
@@ -204,6 +212,7 @@ class Saved:
     wait: int | None = None
     signals: Sequence[Signal] = ()
     wait_for: SignalWait | None = None
+    archive_bytes: int = 0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -257,6 +266,7 @@ class Item:
         handler: For a dead job or a dead letter, how far its failure handler is; None if it gets none.
         outdated: It is dead, and a later job with its key has ended since. No retry takes it until that key is freed.
         failure_checkpoint: For a received failure handler, the checkpoint of the dead job.
+        failure_archive_bytes: Likewise the length of its archive.
     """
 
     id: int
@@ -293,6 +303,7 @@ class Item:
     handler: Literal["pending", "succeeded", "failed"] | None = None
     outdated: bool = False
     failure_checkpoint: bytes = b""
+    failure_archive_bytes: int = 0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -2,6 +2,7 @@
 
 import contextlib
 import functools
+import json
 import logging
 import operator
 import os
@@ -9,6 +10,7 @@ import signal
 import socket
 import subprocess
 import time
+from datetime import UTC, datetime
 from decimal import Decimal
 
 import ftqueue
@@ -74,21 +76,13 @@ def listen(job, seconds):
     ours, theirs = socket.socketpair()
     with ours, theirs:
         ours.settimeout(seconds)
-        try:
-            # The stop arrives when the call returns.
-            with contextlib.suppress(TimeoutError):
-                ours.recv(1)
-        finally:
-            note("left", job)
+        ours.recv(1)
 
 
 @task
 def call(job, seconds):
     with socket.create_server(("127.0.0.1", 0)) as silent, socket.create_connection(silent.getsockname()) as ours:
-        try:
-            ours.recv(1)
-        finally:
-            note("left", job)
+        ours.recv(1)
 
 
 @task
@@ -220,12 +214,75 @@ def total(job, results, plus):
 
 @flow_task
 def mistake(job, kind):
-    is_open = os.path.exists("open")
-    for name in {"twice": ["a", "a"], "code": ["new" if is_open else "old"]}.get(kind, []):
-        job.step(name, int)
-    job.spawn("parts", square.using(queue="other"), [{"n": int(kind == "input" and is_open)}])
-    with contextlib.suppress(BaseException) if kind == "caught" else contextlib.nullcontext():
-        job.join()
+    for _ in range(2):
+        job.step("a", int)
+
+
+@flow_task
+def play(job):
+    with open("play.json") as calls:
+        return played(job, json.load(calls))
+
+
+def played(job, calls):
+    return [outcome for call in calls for outcome in outcomes(job, call)]
+
+
+def outcomes(job, call):
+    match call:
+        case {"step": _}:
+            yield from step_outcomes(job, call)
+        case {"steps": count}:
+            yield sum(job.step(f"s{n}", int, n) for n in range(count))
+        case {"sleep": seconds}:
+            job.sleep(seconds)
+        case {"until": seconds}:
+            job.sleep_until(datetime.fromtimestamp(seconds, UTC))
+        case {"wait": _}:
+            yield from wait_outcomes(job, call)
+        case {"loop": name}:
+            yield sum(1 for _ in iter(lambda: job.wait_for(name), "end"))
+        case {"added": name}:
+            yield from played(job, call.get("then" if job.added(name) else "else", []))
+        case {"spawn": name, "count": count}:
+            children = [square.using(queue=call.get("queue", "jobs")).child(n) for n in range(count)]
+            job.spawn(name, (lambda start: note("input", job) or children[start:]) if call.get("lazy") else children)
+        case {"join": _}:
+            yield sum(job.join())
+        case {"send": name}:
+            job.send(name, square.using(queue="other"), 3)
+
+
+def step_outcomes(job, call):
+    def work():
+        note(f"step:{call['step']}", job)
+        if "fail" in call and not os.path.exists("open"):
+            raise (ftqueue.Reject if call["fail"] == "reject" else RuntimeError)("declined")
+        return "x" * call["size"] if "size" in call else call["step"]
+
+    try:
+        value = job.step(call["step"], work)
+    except Exception as error:
+        if "else" not in call:
+            raise
+        caught = ["caught" if "declined" in str(error) else str(error), *played(job, call["else"])]
+        if call.get("raise"):
+            raise
+        return caught
+    return [len(value) if "size" in call else value]
+
+
+def wait_outcomes(job, call):
+    names, timeout = call["wait"], call.get("timeout")
+    try:
+        return [job.wait_for_any(names, timeout) if names[1:] else job.wait_for(names[0], timeout)]
+    except BaseException as error:
+        if "swallow" in call:
+            note("swallowed", job)
+            return played(job, call["swallow"])
+        if isinstance(error, ftqueue.WaitTimeout):
+            return ["timeout"]
+        raise
 
 
 if "TOPIC" in os.environ:

@@ -32,7 +32,7 @@ class Attempts:
 
     async def run(self, app: App, item: Item, *, raise_errors: bool, retry_at_once: bool) -> None:
         task = task_of(app.tasks, item)
-        job = Job(item, task=task.name if task else "")
+        job = Job(item, task=task.name if task and task.name not in app._declared.external else "")
         errors: list[BaseException] = []
         stop = self._stop_at_cancel(job)
         try:
@@ -46,6 +46,7 @@ class Attempts:
         returns = self._returns.pop((item.queue, item.id), 0) + 1
         if back is not None:
             self._returns[item.queue, item.id] = returns
+            back = app._declared.delayed(job, back, can_jitter=False)
             is_at_once = retry_at_once and (back.snooze or not back.untried) and returns < _MOST_AT_ONCE
             self._release(job, dataclasses.replace(back, delay=0) if is_at_once else back)
         elif refusal := self._succeeded(job):
@@ -88,15 +89,7 @@ class Attempts:
             job._ending = job._ending and dataclasses.replace(job._ending, version=version)
 
     def _release(self, job: Job, back: outcome.GiveBack) -> None:
-        self._client.release(
-            [job.item],
-            error=back.error,
-            delay=back.delay,
-            untried=back.untried,
-            snooze=back.snooze,
-            dead=back.dead,
-            not_begun=back.not_begun,
-        )
+        self._client.release([job.item], **back.arguments())
 
     def _succeeded(self, job: Job) -> Exception | None:
         """Returns the refusal of its follow-ups, if that is final."""

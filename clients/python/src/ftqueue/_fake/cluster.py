@@ -131,7 +131,7 @@ class FakeCluster:
             raise TypeError(f"queues needs a list of names, such as [{options['queues']!r}]")
         left = _forward(options["duration"]) if "duration" in options else None
         app = await self._caller.run(lambda: self._prepare(app))
-        queues = options.get("queues") or app._queues(with_stubs=True)
+        queues = options.get("queues") or app._queues()
         raise_errors, retry_at_once = options.get("raise_errors", True), options.get("retry_at_once", left is None)
         limit, attempts = options.get("limit", 1000), 0
         async with app._lifespan.running(self._caller):
@@ -153,7 +153,7 @@ class FakeCluster:
     async def work_one(self, app: App | None = None, task: Any = None, *, raise_errors: bool = True) -> Sent:
         """`run_one` for asyncio."""
         app = await self._caller.run(lambda: self._prepare(app))
-        if not (item := await (self._take_of(task) if task else self._take(queues=app._queues(with_stubs=True)))):
+        if not (item := await (self._take_of(task) if task else self._take(queues=app._queues()))):
             raise LookupError(f"no job of {task.name} waits" if task else "no job of this app is ready")
         async with app._lifespan.running(self._caller):
             await self._attempts.run(app, item, raise_errors=raise_errors, retry_at_once=False)

@@ -6,8 +6,9 @@ from typing import Any, cast
 from .._plain import convert
 from .._plain.steps import Steps
 from .._tasks.job import FlowError, Job
-from .._tasks.misfit import misfit
+from .._tasks.misfit import OtherCode
 from .._tasks.task import Task
+from . import handled
 from .batch import RESULTS, Batch
 from .checkpoint import pack, to_bytes
 from .parent import Parent
@@ -20,6 +21,7 @@ def leave(job: Job, error: BaseException | None) -> bool:
     """The function has ended. Returns whether its error is only a wait, which hooks must not see."""
     # These refer to the job. Without them, it is freed at once.
     flow, job._flow, job._new_flow = cast(Parent | None, job._flow), None, None
+    job._root = None
     if job._coroutines:
         job._coroutines = ()
     if not flow:
@@ -30,7 +32,7 @@ def leave(job: Job, error: BaseException | None) -> bool:
         return False
     if ending.wait_for and (job.follow_ups or job.events or job._siblings):
         # Such a follow-up can be the very request for the signal.
-        message = "%r waits for %r, and sends its follow-ups only when it is done: to send a job now, use job.spawn"
+        message = "%r waits for %r, and sends its follow-ups only when it is done: to send a job now, use job.send"
         log.warning(message, job, ending.wait_for)
     job.follow_ups, job.events, job._siblings = {}, {}, {}
     job._ending = ending
@@ -48,13 +50,23 @@ def check_queues(task: Task[Any], job: Job, batch: Batch) -> None:
         known = None if BATCH in item.headers else task._app.tasks.get(name)
         if queue not in allowed and not (known and known.queue == queue):
             advice = f"add that queue to the batch_queues of {task.name}"
-            raise misfit(job.item, LookupError(f"this worker lets no batch start {name!r:.100} in {queue!r}: {advice}"))
+            raise OtherCode(LookupError(f"this worker lets no batch start {name!r:.100} in {queue!r}: {advice}"))
 
 
-def gather(job: Job, batch: Batch, arguments: dict[str, Any]) -> Steps[None]:
-    """Runs the jobs of a batch, and adds their results to the arguments."""
-    yield from _flow_of(job).spawn_children(BATCH, batch.children, {"siblings": True})
-    arguments[RESULTS] = yield from _flow_of(job).join(batch.allow_failures)
+def needs_preparing(job: Job) -> bool:
+    return bool(job.item.failure or (job.item.saved and job.item.saved.archive_bytes))
+
+
+def prepare(job: Job, batch: Batch | None, arguments: dict[str, Any]) -> Steps[None]:
+    """What comes before the function: it reads archives, runs the jobs of a batch, and adds their results."""
+    flow = _flow_of(job)
+    yield from flow.load()
+    if job.item.failure:
+        archive = yield from flow.archive(job.item.failure_archive_bytes, of_failure=True)
+        object.__setattr__(job.item.failure, "_steps", handled.saved_steps(job, archive))
+    if batch:
+        yield from flow.spawn_children(BATCH, batch.children, {"siblings": True})
+        arguments[RESULTS] = yield from flow.join(batch.allow_failures)
 
 
 def is_in_flow(job: Job) -> bool:
@@ -68,8 +80,7 @@ def conclude(task: Task[Any], job: Job, value: object) -> Steps[None]:
         call.close()
         raise FlowError(f"a call of job.{call.__name__} lacks `await`, so it did nothing")
     version = 0
-    # A dead letter brings its checkpoint to a handler that has other code.
-    if job._flow or (job.item.saved and not job.item.source):
+    if job._flow or job.item.saved:
         flow = _flow_of(job)
         yield from flow.finish()
         version = flow.saver.version if flow.saver.children.total else 0

@@ -16,6 +16,7 @@ from .._json.write import write
 from .._tasks.job import Job
 from . import checkpoint
 from .checkpoint import NOTE, Entry
+from .log import Log
 
 log = logging.getLogger("ftqueue")
 
@@ -26,8 +27,8 @@ def add_note(entry: Entry, value: object) -> None:
         entry[NOTE] = note
 
 
-def saved_steps(job: Job) -> dict[str, Any]:
-    return {entry["name"]: _value(job, entry) for entry in checkpoint.finished_steps(job.item.failure_checkpoint)}
+def saved_steps(job: Job, archive: bytes) -> dict[str, Any]:
+    return {entry["name"]: _value(job, entry) for entry in Log(job.item.failure_checkpoint, archive).steps()}
 
 
 def _value(job: Job, entry: Entry) -> Any:

@@ -50,6 +50,10 @@ class Input:
         if isinstance(given, Mapping | str):
             raise FlowError(f"{title(entry)} needs a mapping of arguments for each child, as in [{{'page': 1}}]")
         self._entry, self._given, self._make = entry, given, make
+        self.next: Child | None = None
+        if entry.get("ended") and not isinstance(given, Sequence):
+            # A function or an iterator can read rows that have changed since.
+            return
         self._rest = iter(given if isinstance(given, Iterable) else given(0))
         if "sent" not in entry:
             # A worker of 0.6.0 needs `head`, and can get the job during the upgrade.

@@ -3,12 +3,15 @@
 import functools
 import inspect
 import types
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Sequence
+from datetime import datetime
 from typing import Any, Literal, ParamSpec, TypeVar, Unpack, cast, overload
 
 from .._plain.steps import Steps, run, run_async
 from ..values import Progress, Seconds
-from .protocols import FlowCalls, NewChildren, Spawnable, Spawned
+from .coroutines import Root
+from .protocols import FlowCalls, NewChild, NewChildren, Sendable, Spawnable, Spawned
+from .signals import TypedSignal, parts
 from .values import Inputs, Joined, SpawnOptions
 
 P = ParamSpec("P")
@@ -51,6 +54,9 @@ class FlowMethods:
     _flow: FlowCalls | None = None
     _new_flow: Callable[[], FlowCalls] | None = None
     _coroutines: Sequence[Any] = ()
+    _root: Root | None = None
+    # The saved errors of steps that this run has raised.
+    _final_errors: Sequence[BaseException] = ()
     signal_sender = ""
     """The caller whose signal `wait_for` has last returned; empty without a callers file."""
 
@@ -63,11 +69,19 @@ class FlowMethods:
         if self._new_flow and (progress := _whole(done, total)):
             self._calls().progress(progress)
 
+    def added(self, name: str) -> bool:
+        """Guards calls that a deploy adds, as in `if job.added("sms"):`. It is false for the jobs that are past this point.
+
+        Each run of a job gets the same answer. It returns at once, also in asyncio.
+        """
+        return self._calls().added(name)
+
     def step(self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Calls the function and saves its value. Later runs of this job get that value without the call.
 
-        The value travels as a task's result does. All values of a job can have about 64 KiB together. If the worker
-        dies before the save, the step runs again.
+        The value travels as a task's result does, and can have 1 MiB. If the worker dies before the save, the step runs
+        again. If you catch its error, the next call runs only if that error is final: a `Reject`, or the last attempt's.
+        Later runs then get an error with the same class, message and JSON attributes.
         """
         return cast(T, self._calls().step(name, function, lambda: function(*args, **kwargs)))
 
@@ -82,7 +96,25 @@ class FlowMethods:
     @_needs_await
     async def step_async(self, name: str, function: Callable[..., object], /, *args: Any, **kwargs: Any) -> Any:
         """`step` for asyncio. The function can be async or plain."""
-        return await self._calls().step_async(name, function, lambda: function(*args, **kwargs))
+        calls = self._calls()
+        return await calls.awaited(calls.step_async(name, function, lambda: function(*args, **kwargs)))
+
+    def send(self, name: str, task: Sendable[P], /, *args: P.args, **kwargs: P.kwargs) -> None:
+        """A step that sends a job: now, and once, however often this job runs. That job is no child, so it ends by itself.
+
+        Raises:
+            FlowError: The arguments do not fit the task, or the cluster refuses the job.
+            Waiting: Its queue is full.
+        """
+        run(self._calls().send(name, NewChild(task, args, kwargs)))
+
+    @_needs_await
+    async def send_async(self, name: str, task: Sendable[P], /, *args: P.args, **kwargs: P.kwargs) -> None:
+        """`send` for asyncio."""
+        await self._run_async(self._calls().send(name, NewChild(task, args, kwargs)))
+
+    @overload
+    def wait_for(self, name: TypedSignal[T], timeout: Seconds | None = None) -> T: ...
 
     @overload
     def wait_for(self, name: str, timeout: Seconds | None = None) -> Any: ...
@@ -93,19 +125,22 @@ class FlowMethods:
     @overload
     def wait_for(self, name: str, timeout: Seconds | None = None, *, expect: object) -> Any: ...
 
-    def wait_for(self, name: str, timeout: Seconds | None = None, *, expect: Any = Any) -> Any:
+    def wait_for(self, name: str | TypedSignal[Any], timeout: Seconds | None = None, *, expect: Any = Any) -> Any:
         """Returns the value of the next signal with this name, also of one that has come early. See `Task.signal`.
 
         Args:
             timeout: Up to 366 days. By default there is no limit.
-            expect: The value is converted to this type. A signal that does not fit waits up to an hour for a worker
-                with other code, and is then dropped.
+            expect: The value is converted to this type, or to that of a `TypedSignal`. A signal that does not fit waits
+                up to an hour for a worker with other code, and is then dropped.
 
         Raises:
             Waiting: There is none yet. That frees the worker, and the function runs again from the top later.
             WaitTimeout: None has come in time.
         """
-        return run(self._calls().wait_for(name, timeout, expect))
+        return run(self._calls().wait("wait", [parts(name, expect)], timeout))[1]
+
+    @overload
+    async def wait_for_async(self, name: TypedSignal[T], timeout: Seconds | None = None) -> T: ...
 
     @overload
     async def wait_for_async(self, name: str, timeout: Seconds | None = None) -> Any: ...
@@ -117,9 +152,22 @@ class FlowMethods:
     async def wait_for_async(self, name: str, timeout: Seconds | None = None, *, expect: object) -> Any: ...
 
     @_needs_await
-    async def wait_for_async(self, name: str, timeout: Seconds | None = None, *, expect: Any = Any) -> Any:
-        """`wait_for` for asyncio."""
-        return await run_async(self._calls().wait_for(name, timeout, expect))
+    async def wait_for_async(
+        self, name: str | TypedSignal[Any], timeout: Seconds | None = None, *, expect: Any = Any
+    ) -> Any:
+        """`wait_for` for asyncio. Like all waits, it raises `FlowError` if it must wait inside a timeout of asyncio."""
+        return (await self._run_async(self._calls().wait("wait", [parts(name, expect)], timeout)))[1]
+
+    def wait_for_any(self, names: Iterable[str | TypedSignal[Any]], timeout: Seconds | None = None) -> tuple[str, Any]:
+        """`wait_for` for the first of up to 8 signals. Returns its name and its value. The others stay for later waits."""
+        return run(self._wait_for_any(names, timeout))
+
+    @_needs_await
+    async def wait_for_any_async(
+        self, names: Iterable[str | TypedSignal[Any]], timeout: Seconds | None = None
+    ) -> tuple[str, Any]:
+        """`wait_for_any` for asyncio."""
+        return await self._run_async(self._wait_for_any(names, timeout))
 
     def sleep(self, time: Seconds) -> None:
         """Waits for up to 366 days without a worker. It raises `Waiting`, as `wait_for` does."""
@@ -128,7 +176,16 @@ class FlowMethods:
     @_needs_await
     async def sleep_async(self, time: Seconds) -> None:
         """`sleep` for asyncio."""
-        await run_async(self._calls().sleep(time))
+        await self._run_async(self._calls().sleep(time))
+
+    def sleep_until(self, time: datetime) -> None:
+        """`sleep` until a time, which must have a time zone. A time in the past means now."""
+        run(self._calls().sleep_until(time))
+
+    @_needs_await
+    async def sleep_until_async(self, time: datetime) -> None:
+        """`sleep_until` for asyncio."""
+        await self._run_async(self._calls().sleep_until(time))
 
     @overload
     def spawn(self, name: str, children: NewChildren[R], /, **options: Unpack[SpawnOptions]) -> Spawned[R]: ...
@@ -141,7 +198,7 @@ class FlowMethods:
 
         Give what `Task.child` returns, or the task and a mapping of keyword arguments for each child. They must be the
         same in each run. For many windows of them, give a sequence, or a function that gives them from a position on.
-        Any other iterable is read from its start in each run.
+        Any other iterable is read from its start in each run. Once all are sent, only a sequence is read again.
 
         Raises:
             Waiting: The window is full.
@@ -161,7 +218,7 @@ class FlowMethods:
     @_needs_await
     async def spawn_async(self, name: str, task: Any, inputs: Any = None, **options: Unpack[SpawnOptions]) -> Any:
         """`spawn` for asyncio."""
-        return await run_async(self._spawn(name, task, inputs, options))
+        return await self._run_async(self._spawn(name, task, inputs, options))
 
     @overload
     def join(self, *, allow_failures: bool = False) -> Joined: ...
@@ -197,7 +254,7 @@ class FlowMethods:
     @_needs_await
     async def join_async(self, *spawns: Spawned[Any], allow_failures: bool = False) -> Joined:
         """`join` for asyncio."""
-        return await run_async(self._calls().join(allow_failures, spawns))
+        return await self._run_async(self._calls().join(allow_failures, spawns))
 
     @overload
     def fold(
@@ -281,7 +338,13 @@ class FlowMethods:
         **options: Unpack[SpawnOptions],
     ) -> Any:
         """`fold` for asyncio. The function is plain."""
-        return await run_async(self._fold(name, (task, inputs, initial, function), allow_failures, options))
+        return await self._run_async(self._fold(name, (task, inputs, initial, function), allow_failures, options))
+
+    async def _run_async(self, call: Steps[T]) -> T:
+        return await self._calls().awaited(run_async(call))
+
+    def _wait_for_any(self, names: Iterable[str | TypedSignal[Any]], timeout: Seconds | None) -> Steps[tuple[str, Any]]:
+        return self._calls().wait("any", [parts(it) for it in ([names] if isinstance(names, str) else names)], timeout)
 
     def _spawn(self, name: str, task: Any, inputs: Any, options: SpawnOptions) -> Steps[Spawned[Any] | None]:
         task, inputs = (None, task) if inputs is None else (task, inputs)

@@ -5,7 +5,7 @@ import dataclasses
 import functools
 import logging
 import re
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Sequence
 from typing import Any, cast
 
 from .._plain import pb
@@ -13,13 +13,12 @@ from .._plain.steps import Steps
 from .._tasks.arguments import ReturnCodec
 from .._tasks.hooks import Send, around_send
 from .._tasks.job import FlowError, Job, Reject
-from .._tasks.misfit import LONGEST_OFFER, next_offer
-from .._tasks.stubs import has_code
 from .._tasks.task import Task
 from ..errors import Denied
 from ..values import Children, ChildResult, NewItem, ResultPage
-from .checkpoint import Entry, Mismatch, UnfitResult, keep, title, unpack
+from .checkpoint import Entry, Mismatch, keep, title, unpack
 from .inputs import Child, Input, counted
+from .labels import Labels
 from .protocols import NewChild, Spawnable, Spawned
 from .values import LABEL, Ending, Joined, SpawnOptions, to_object
 from .waiter import Waiter
@@ -39,33 +38,46 @@ class Parent(Waiter):
     def __init__(self, task: Task[Any], job: Job) -> None:
         super().__init__(task, job)
         # The labels that the next join covers, and the names of their spawns.
-        self._labels = range(0)
+        self._labels = Labels()
         self._spawns: list[str] = []
+        self._next_label = 0
         # From which label on the children have each task. It is None if the app lacks it.
         self._tasks: list[tuple[int, Task[Any] | None]] = []
-        self._has_code = functools.cache(has_code)
-        self._previous: Entry = {"through": 0, "bad": 0}
+        # The last join before the first of those spawns, and then the joins that the run has passed over.
+        self._joins: list[Entry] = [{"through": 0, "bad": 0}]
         self._needs_results = False
 
+    def send(self, name: str, job: NewChild[Any]) -> Steps[None]:
+        yield from self._recover("send", name)
+        with self._calling("send", name) as entry:
+            if "value" not in entry:
+                children = self._prepare([self._child(job)], None)
+                entry["value"] = None
+                yield from self._save_step(entry, children=children, detached=True)
+
     def spawn(self, name: str, task: Spawnable | None, inputs: Any, options: SpawnOptions) -> Steps[None]:
+        yield from self._recover("spawn", name)
         with self._calling("spawn", name) as entry:
-            yield from self._send(entry, self._input(entry, inputs, self._maker(task), options), options)
+            yield from self._send(entry, self._input_of(task, entry, inputs, options), options)
 
     def spawn_children(self, name: str, children: list[Child], options: SpawnOptions) -> Steps[None]:
         """`spawn` for jobs of any tasks."""
         with self._calling("spawn", name) as entry:
-            self._tasks += enumerate((self._task._app.tasks.get(it.task) for it in children), self._labels.stop)
+            self._tasks += enumerate((self._task._app.tasks.get(it.task) for it in children), self._next_label)
             yield from self._send(entry, self._input(entry, children, lambda child: child, options), options)
 
     def join(self, allow_failures: bool, spawns: Sequence[Spawned[Any]] = (), *, is_read: bool = True) -> Steps[Joined]:
-        with self._calling("join", "") as entry:
+        """Without `is_read` it is the join at the function's end. No call follows that, so it needs no entry."""
+        yield from self._recover("join", "")
+        with self._calling("join", "", anywhere=not is_read) as entry:
             if spawns and [getattr(it, "name", None) for it in spawns] != self._spawns:
                 raise FlowError(f"this join covers the spawns {self._spawns}: give it all of them in order, or none")
             yield from self._reconsider(entry)
             is_new, labels = "failed" not in entry, self._labels
             if is_new and self.saver.children.live:
                 yield from self._wait(Ending(wait=0))
-            through, got, lost = self._previous["through"], 0, 0
+            through, got, lost = self._joins[0]["through"], 0, 0
+            judged = sum(it["failed"] for it in self._joins[1:])
             found: dict[int, Any] = {}
             of_siblings: list[Any] = []
             # The worker may lack the permission for results that the function does not get.
@@ -92,17 +104,19 @@ class Parent(Waiter):
                 if is_read and any(self._promises_result(first) for first, _ in self._tasks if first in labels):
                     missing_siblings = len(found) - got
                     gaps += max(missing_siblings - self._newly_skipped(page.children.skipped), 0)
-                join = pb.Join(missing=max(len(labels) - got, 0), needed=gaps, lost=lost, allow_failures=allow_failures)
+                unjudged, needed = max(len(labels) - got - judged, 0), max(gaps - judged, 0)
+                join = pb.Join(missing=unjudged, needed=needed, lost=lost, allow_failures=allow_failures)
                 yield from self._judge(entry, page.children, through if lists else _PAST_ALL, join)
-            if len(labels) - got > entry["failed"]:
+                if is_read or self._log.has(entry):
+                    yield from self._save(entry)
+            if len(labels) - got > entry["failed"] + judged:
                 raise FlowError("results that an earlier run has joined are lost: see `ftqueue check-bodies`")
             self._needs_results |= bool(labels)
             skipped = self._newly_skipped(entry.get("skipped", 0))
+            failed = sum(map(_failures, [*self._joins[1:], entry]))
             self._joined(entry)
             missing = [at for at, label in enumerate(labels) if label not in found]
-            return Joined(
-                [*map(found.get, labels), *of_siblings], failed=_failures(entry), missing=missing, skipped=skipped
-            )
+            return Joined([*map(found.get, labels), *of_siblings], failed=failed, missing=missing, skipped=skipped)
 
     def fold(
         self,
@@ -114,6 +128,7 @@ class Parent(Waiter):
         allow_failures: bool,
         options: SpawnOptions,
     ) -> Steps[Any]:
+        yield from self._recover("fold", name)
         with self._calling("fold", name) as entry:
             if self._spawns or not options.get("results", True):
                 raise FlowError(f"{title(entry)} needs results, and a join of all earlier spawns")
@@ -123,7 +138,7 @@ class Parent(Waiter):
                 entry.update(through=self._previous["through"], got=0)
                 if self._needs_results:
                     log.warning("%r keeps all results of %s, because it follows a join", self._job, title(entry))
-            source = self._input(entry, inputs, self._maker(task), options)
+            first, source = self._next_label, self._input_of(task, entry, inputs, options)
             yield from self._reconsider(entry)
             last = None if "failed" in entry else (yield from self._absorb(entry, codec, function))
             sent = entry["sent"]
@@ -132,10 +147,11 @@ class Parent(Waiter):
                 yield from self._wait(Ending(wait=0))
             if last:
                 missing = max(sent - entry["got"], 0)
-                needed = missing if missing and self._promises_result(self._labels.start) else 0
+                needed = missing if missing and self._promises_result(first) else 0
                 join = pb.Join(missing=missing, needed=needed, lost=entry.get("lost", 0), allow_failures=allow_failures)
                 join.has_siblings = options.get("siblings", False)
                 yield from self._judge(entry, last.children, entry["through"], join)
+                yield from self._save(entry)
             self._joined(entry)
             return self._value(codec, entry)
 
@@ -149,10 +165,51 @@ class Parent(Waiter):
         if self._spawns:
             yield from self.join(allow_failures=False, is_read=False)
         self._step_error = None
-        if self._log.is_behind:
-            self._fail(self._log.changed("returns"))
         if self.saver.children.total:
             yield from self._hand_over()
+
+    @property
+    def _previous(self) -> Entry:
+        return self._joins[-1]
+
+    def _pass_over(self, entry: Entry) -> None:
+        if entry["call"] in ("spawn", "fold") and entry.get("results", True):
+            self._next_label += entry["sent"]
+        if entry["call"] in ("join", "fold"):
+            self._joins = [*self._joins, entry] if self._spawns else [entry]
+            # A rollback would read them again.
+            self._needs_results |= entry["call"] == "join"
+
+    def _input_of(self, task: Spawnable | None, entry: Entry, given: Any, options: SpawnOptions) -> Input:
+        """For children of one task. That tells how to read their results, also in a run that reads no input."""
+        tasks = self._task._app.tasks
+
+        def make(element: Any) -> Child:
+            child = NewChild(task, (), element) if task else element
+            if not isinstance(child, NewChild):
+                raise FlowError(f"expected what task.child(…) returns, not a {type(element).__name__}")
+            if not seen:
+                seen.append(child._task)
+            if child._task.name != seen[0].name:
+                raise FlowError(f"one spawn cannot start both {seen[0].name} and {child._task.name}: make two")
+            return self._child(child)
+
+        seen = [task] if task else []
+        source = self._input(entry, given, make, options)
+        if not seen and entry["sent"] and entry.get("task") not in tasks:
+            # Only the input can name a task of another app, or that of an entry of 0.6.0.
+            next(map(make, given if isinstance(given, Iterable) else given(0)), None)
+        known = cast(Task[Any], seen[0]) if seen else tasks.get(entry.get("task", ""))
+        if known and known._app is self._task._app:
+            entry["task"] = known.name
+        self._tasks.append((self._next_label, known))
+        return source
+
+    def _child(self, new: NewChild[Any]) -> Child:
+        try:
+            return Child.of(new, self._log.is_checked)
+        except (TypeError, ValueError) as error:
+            raise FlowError(str(error)) from None
 
     def _input(self, entry: Entry, given: Any, make: Callable[[Any], Child], options: SpawnOptions) -> Input:
         if unknown := options.keys() - SpawnOptions.__annotations__.keys():
@@ -165,7 +222,7 @@ class Parent(Waiter):
         return Input(entry, given, make, window)
 
     def _send(self, entry: Entry, source: Input, options: SpawnOptions) -> Steps[None]:
-        window, first = options.get("window", _WINDOW), self._labels.stop
+        window, first = options.get("window", _WINDOW), self._next_label
         # Children that end meanwhile make no more room, so that each run is short.
         most = entry["sent"] + window - self.saver.children.live
         while not entry["ended"]:
@@ -173,17 +230,19 @@ class Parent(Waiter):
                 yield from self._wait(Ending(wait=window // 2))
             label = first + entry["sent"] if entry["results"] else None
             before, taken = entry.copy(), source.take(most - entry["sent"])
-            fields = {"children": self._prepare(taken, label), "allow_siblings": options.get("siblings", False)}
-            yield from self._save(entry, smaller=self._halves(entry, before, taken, fields), **fields)
-        self._labels = range(self._labels.start, first + (entry["sent"] if entry["results"] else 0))
+            fields: Entry = {"children": self._prepare(taken, label), "allow_siblings": options.get("siblings", False)}
+            fewer = functools.partial(self._fewer, entry, before, taken, fields)
+            yield from self._save(entry, fewer=fewer, **fields)
+        self._labels.add(first, count := entry["sent"] if entry["results"] else 0)
+        self._next_label += count
         self._spawns.append(entry["name"])
 
-    def _halves(self, entry: Entry, before: Entry, taken: list[Child], fields: Entry) -> Iterator[Entry]:
-        """The fields of a save with the first half of these children, with the first quarter, and so on."""
-        while taken := taken[: len(taken) // 2]:
-            entry.update(counted(before, taken))
-            children = {queue: items[: len(taken)] for queue, items in fields["children"].items()}
-            yield fields | {"checkpoint": self._log.write(entry), "children": children}
+    def _fewer(self, entry: Entry, before: Entry, taken: list[Child], fields: Entry, count: int) -> Entry:
+        """The fields of a save with only the first of these children."""
+        if count < len(taken):
+            entry.update(counted(before, taken[:count]))
+        children = {queue: items[:count] for queue, items in fields["children"].items()}
+        return fields | self._log.write(can_archive=False) | {"children": children}
 
     def _prepare(self, children: list[Child], label: int | None) -> dict[str, list[NewItem]]:
         """Adds labels, and the headers of hooks."""
@@ -201,7 +260,7 @@ class Parent(Waiter):
 
     def _absorb(self, entry: Entry, codec: ReturnCodec, function: Callable[[Any, Any], Any]) -> Steps[ResultPage]:
         """Folds the results that have arrived. Returns the last page."""
-        labels = range(self._labels.stop, self._labels.stop + entry["sent"])
+        labels = range(self._next_label, self._next_label + entry["sent"])
         while True:
             page = yield from self._results(entry["through"])
             if page.results:
@@ -230,10 +289,10 @@ class Parent(Waiter):
 
         page: ResultPage | Denied = yield from self._judged(listed())
         if isinstance(page, Denied):
-            self._await_other_code(page.message, next_offer(self._job.item) or LONGEST_OFFER)
+            self._await_other_code(page.message)
         return page
 
-    def _read(self, results: Iterable[ChildResult], labels: range) -> Iterator[tuple[int | None, Any, int]]:
+    def _read(self, results: Iterable[ChildResult], labels: Container[int]) -> Iterator[tuple[int | None, Any, int]]:
         """For each result of these children: its label or None for a sibling, its value, and its count of siblings."""
         for result in results:
             fields = to_object(result.body)
@@ -242,13 +301,10 @@ class Parent(Waiter):
                 continue
             task = self._task._app.tasks.get(str(fields.get("task"))) if match[2] else self._task_at(label)
             # Another program writes no notes, so its JSON always follows the annotation.
-            is_checked = self._log.is_checked or not (task and self._has_code(task))
+            is_checked = self._log.is_checked or not task or task.external
             codec = task._return_codec if task else None
-            try:
-                # The child can belong to another program, whose new field no deploy of this one would bring.
-                value = unpack(codec, fields, f"child {match[0]}", is_checked=is_checked, drops_unknown=True)
-            except Mismatch as error:
-                raise UnfitResult(*error.args) from error.__cause__
+            # The child can belong to another program, whose new field no deploy of this one would bring.
+            value = unpack(codec, fields, f"child {match[0]}", is_checked=is_checked, drops_unknown=True)
             yield None if match[2] else label, value, siblings
 
     def _task_at(self, label: int) -> Task[Any] | None:
@@ -283,37 +339,14 @@ class Parent(Waiter):
             entry.update(bad=verdict.bad, skipped=verdict.skipped, failed=verdict.failed)
             if verdict.excused:
                 entry["excused"] = verdict.excused
-            yield from self._save(entry)
 
     def _newly_skipped(self, skipped: int) -> int:
         before = self._previous["skipped"] if "skipped" in self._previous else min(skipped, self._previous["bad"])
         return max(skipped - int(before), 0)
 
     def _joined(self, entry: Entry) -> None:
-        self._previous, self._spawns = entry, []
-        self._labels = range(self._labels.stop, self._labels.stop)
+        self._joins, self._spawns, self._labels = [entry], [], Labels()
         self._tasks.clear()
-
-    def _maker(self, task: Spawnable | None) -> Callable[[Any], Child]:
-        """For one spawn. Its first child tells how to read the results, because a later run skips most others."""
-        first: Spawnable | None = None
-
-        def make(given: Any) -> Child:
-            nonlocal first
-            child = NewChild(task, (), given) if task else given
-            if not isinstance(child, NewChild):
-                raise FlowError(f"expected what task.child(…) returns, not a {type(given).__name__}")
-            if not first:
-                first = child._task
-                self._tasks.append((self._labels.stop, cast(Task[Any], first)))
-            if child._task.name != first.name:
-                raise FlowError(f"one spawn cannot start both {first.name} and {child._task.name}: make two")
-            try:
-                return Child.of(child, self._log.is_checked)
-            except (TypeError, ValueError) as error:
-                raise FlowError(str(error)) from None
-
-        return make
 
 
 def _failures(entry: Entry) -> int:

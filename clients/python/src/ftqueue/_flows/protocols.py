@@ -1,15 +1,18 @@
 """What `Job` needs of a task and of a flow, which both need `Job`."""
 
 import contextlib
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Generic, Protocol, TypeVar
+from datetime import datetime
+from typing import Any, Generic, ParamSpec, Protocol, TypeVar
 
 from .._plain.steps import Steps
 from ..values import NewItem, Progress, Seconds
 from .values import Joined, SpawnOptions
 
 R_co = TypeVar("R_co", covariant=True)
+P = ParamSpec("P")
+T = TypeVar("T")
 
 
 class Spawnable(Protocol):
@@ -18,9 +21,19 @@ class Spawnable(Protocol):
     name: str
     queue: str
 
-    def _item(self, args: tuple[Any, ...], kwargs: Mapping[str, Any], *, checked: bool = True) -> NewItem: ...
+    def _item(
+        self, args: tuple[Any, ...], kwargs: Mapping[str, Any], *, checked: bool = True, follow_up: bool = False
+    ) -> NewItem: ...
 
     def _named(self, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> dict[str, Any]: ...
+
+
+class Sendable(Spawnable, Protocol[P]):
+    """A `Task` with its parameters."""
+
+    def item(self, /, *args: P.args, **kwargs: P.kwargs) -> NewItem: ...
+
+    def _follow_up(self, item: NewItem) -> NewItem: ...
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,9 +76,19 @@ class FlowCalls(Protocol):
 
     async def step_async(self, name: str, function: Callable[..., object], call: Callable[[], object]) -> Any: ...
 
-    def wait_for(self, name: str, timeout: Seconds | None, hint: Any) -> Steps[Any]: ...
+    async def awaited(self, call: Awaitable[T]) -> T: ...
+
+    def added(self, name: str) -> bool: ...
+
+    def wait(
+        self, call: str, signals: Sequence[tuple[str, Any]], timeout: Seconds | None
+    ) -> Steps[tuple[str, Any]]: ...
 
     def sleep(self, time: Seconds) -> Steps[None]: ...
+
+    def sleep_until(self, time: datetime) -> Steps[None]: ...
+
+    def send(self, name: str, job: NewChild[Any]) -> Steps[None]: ...
 
     def spawn(self, name: str, task: Spawnable | None, inputs: Any, options: SpawnOptions) -> Steps[None]: ...
 

@@ -5,7 +5,7 @@ import logging
 import math
 import threading
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from typing import Any, TypeVar
 
 from .._plain import failure, flows, pb
@@ -43,20 +43,21 @@ class Saver:
         self._reported = -math.inf
         self._is_quiet = self._has_warned = False
 
-    def save(self, patience: float, smaller: Iterable[dict[str, Any]] = (), **fields: Any) -> Steps[Full | None]:
+    def save(self, patience: float, **fields: Any) -> Steps[Full | None]:
         """`Client.save`, with the latest progress. Without fields it only saves what is left to save.
 
-        It waits `patience` seconds for space, but never with children. While those find none, the next of `smaller`
-        replaces the fields, and at last none do. It then returns the refusal. A late try of any of them can be the one
-        that counts, so the run must end.
+        It waits `patience` seconds for space, but never with children. If those find none, the field `fewer` gives the
+        fields for as many as fit. It then returns the refusal. A late try of either request can be the one that
+        counts, so the run must end.
         """
+        fewer = fields.pop("fewer", None)
         # Threads and asyncio share this lock, so neither can block on it.
         while not self._sending.acquire(blocking=False):
             yield Wait(_TURN)
         try:
             yield from self._persist(self._send_pending, patience)
             self._prepare(fields)
-            refusal, rest = None, iter(smaller)
+            refusal = None
             while True:
                 try:
                     yield from self._persist(self._send_pending, 0 if fields.get("children") else patience)
@@ -64,8 +65,8 @@ class Saver:
                 except Full as error:
                     if not fields.get("children"):
                         raise
-                    # It is another flow's turn, however few the children are.
-                    refusal, fields = error, {} if error.metadata.get("setting") == "flows" else next(rest, {})
+                    fits = 0 if refusal else int(error.metadata.get("fits", 0))
+                    refusal, fields = error, fewer(fits) if fewer and fits else {}
                     if not fields and not self.children.live:
                         # The job will be released, so no save needs the next version.
                         self.quiet()
@@ -91,6 +92,16 @@ class Saver:
             raise page
         self.children = page.children
         return page
+
+    def archive(self, length: int, of_failure: bool) -> Steps[bytes]:
+        data = bytearray()
+
+        def read() -> Steps[bytes]:
+            return flows.read_archive(self._session, self._item, len(data), of_failure=of_failure)
+
+        while len(data) < length and (more := (yield from self._persist(read, 0))):
+            data += more
+        return bytes(data[:length])
 
     def verdict(self, after: int, join: pb.Join) -> Steps[pb.Verdict | None]:
         return self._persist(lambda: flows.verdict(self._session, self._item, after, join), 0)

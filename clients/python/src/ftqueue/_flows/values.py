@@ -1,11 +1,12 @@
 """What the calls of a flow take, return and raise."""
 
 import json
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from datetime import datetime
 from typing import TYPE_CHECKING, Any, TypedDict
 
-from ..values import Progress
+from ..values import Misfit, Progress
 
 if TYPE_CHECKING:
     from typing_extensions import TypeVar
@@ -60,7 +61,7 @@ class Joined(list[V]):
 
 
 class Waiting(BaseException):
-    """Ends a run, so that its job waits without a worker. Code that catches it must raise it again."""
+    """Ends a run, so that its job waits without a worker. The job also waits if its function catches this."""
 
 
 @dataclass
@@ -71,8 +72,10 @@ class Ending:
         version: That of its last save. It is 0 for a job that is done and has no children.
         wait: It is not done, but waits until no more than this many children are live.
         result: For its parent.
-        wait_for: It waits for this signal, or with an empty name only for `timeout`.
-        delay: It goes back untried for so many seconds, with the error `why`, once `checkpoint` is saved.
+        wait_for: It waits for this signal or one of `other_names`, or with an empty name only for its time.
+        leaves: It runs again at once, on any worker.
+        misfit: It goes back until it fits.
+        why: What it lacks, if the function has not asked for this end.
         size: The bytes of its present checkpoint.
     """
 
@@ -80,15 +83,22 @@ class Ending:
     wait: int | None = None
     result: bytes | None = None
     wait_for: str | None = None
+    other_names: Sequence[str] = ()
     timeout: float | None = None
-    delay: float | None = None
+    end_time: datetime | None = None
+    leaves: bool = False
+    misfit: Misfit | None = None
     why: str = ""
-    checkpoint: bytes = b""
     size: int = 0
 
     @property
     def is_done(self) -> bool:
-        return self.wait is None and self.wait_for is None and self.delay is None
+        return self.wait is None and self.wait_for is None and not self.leaves and not self.misfit
+
+    @property
+    def is_wait(self) -> bool:
+        """The function has asked for it."""
+        return (self.wait is not None or self.wait_for is not None) and not self.why
 
 
 def sibling_label(label: str) -> str:

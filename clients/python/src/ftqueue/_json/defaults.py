@@ -7,7 +7,7 @@ names the classes, so that an object of a new class does not pass for one of an 
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-from .hints import fields_in_json, is_model, is_object
+from .hints import fields_in_json, is_closed, is_model, is_object
 from .same import Comparison
 from .unset import fields_of
 
@@ -19,12 +19,10 @@ def at_default(values: Iterable[Any], path: str, outer: frozenset[int] = frozens
     # A validator can link a child to its parent.
     if len(kinds) != 1 or not is_object(kind := kinds.pop()) or not outer.isdisjoint(objects):
         return
-    # Other models ignore further fields anyway.
-    is_closed = not is_model(kind) or kind.model_config.get("extra") == "forbid"
     for name, (key, _) in fields_in_json(kind).items():
         column = [getattr(each, name, None) for each in objects.values()]
         inner = f"{path}/{kind.__name__}.{key}"
-        if is_closed and all(_is_default(each, kind, name) for each in column):
+        if is_closed(kind) and all(_is_default(each, kind, name) for each in column):
             yield inner
         yield from at_default(column, inner, outer.union(objects))
 

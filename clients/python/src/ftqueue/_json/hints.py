@@ -121,20 +121,36 @@ def fields_in_json(kind: Any) -> dict[str, tuple[str, Any]]:
     return {name: (name, hint) for name, hint in init_hints(kind).items()}
 
 
-def without_unknown(plain: Any, hint: Any, only: Container[str] = (), path: str = "") -> Any:
+def is_closed(kind: Any) -> bool:
+    """Whether a dataclass or a model refuses further fields."""
+    return not is_model(kind) or kind.model_config.get("extra") == "forbid"
+
+
+def keys_of(kind: Any) -> set[str]:
+    """All keys of JSON that can mean something to a dataclass or a model."""
+    fields = kind.model_fields.values() if is_model(kind) else ()
+    aliases = (getattr(it.validation_alias, "choices", [it.validation_alias]) for it in fields)
+    names = {getattr(alias, "path", [alias])[0] for each in aliases for alias in each if alias}
+    return {*class_hints(kind), *names}
+
+
+def without_unknown(plain: Any, hint: Any, only: Container[str] | None = None, path: str = "") -> Any:
     """A dataclass ignores further fields, as a model does. A webhook or a newer sender can add some at any time.
 
-    With `only`, paths of `at_default`, just those fields go, and also from models.
+    With `only`, paths of `at_default`, just those fields and the empty ones go, and also from models that forbid them.
     """
     kinds = [split(choice) for choice in choices([hint]) if choice is not types.NoneType]
     # In a union, the fields choose the class.
+    if only is not None and type(plain) is dict and kinds and all(is_object(kind) for kind, _ in kinds):
+        kinds = [max(kinds, key=lambda it: len(plain.keys() & keys_of(it[0])))]
     kind, parts = kinds[0] if len(kinds) == 1 else (Any, ())
-    if type(plain) is dict and (dataclasses.is_dataclass(kind) or (only and is_model(kind))):
+    if type(plain) is dict and (dataclasses.is_dataclass(kind) or (only is not None and is_model(kind))):
         known, at = dict(fields_in_json(kind).values()), f"{path}/{kind.__name__}."
+        is_open, keys = not is_closed(kind), keys_of(kind)
         return {
             key: without_unknown(each, known.get(key, Any), only, at + key)
             for key, each in plain.items()
-            if key in known or (only and at + key not in only)
+            if key in known or (only is not None and (is_open or key in keys or (each and at + key not in only)))
         }
     if type(plain) is dict and kind in OBJECTS and parts:
         return {name: without_unknown(each, parts[-1], only, path) for name, each in plain.items()}

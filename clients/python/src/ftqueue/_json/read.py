@@ -122,6 +122,9 @@ class Reader:
         more = [part for hint in hints if split(hint)[0] is kind for part in split(hint)[1]]
         fields = {}
         for name, each in expect(plain, kind, dict).items():
+            if not each and name not in known and dataclasses.is_dataclass(kind):
+                # A newer sender has added it, and does not use it.
+                continue
             of_field = [known[name]] if name in known else [Any, *known.values()]
             is_variable = isinstance(of_field[0], typing.TypeVar)
             try:

@@ -74,7 +74,7 @@ def duration(time: Seconds | None) -> dict[str, int] | None:
     return {"seconds": whole, "nanos": micros * 1_000}
 
 
-def _timestamp(time: datetime | None, name: str) -> dict[str, int] | None:
+def timestamp(time: datetime | None, name: str) -> dict[str, int] | None:
     if time is None:
         return None
     if time.utcoffset() is None:
@@ -118,13 +118,14 @@ def new_item(item: NewItem | bytes | str) -> pb.NewItem:
         replace=item.replace,
         priority=item.priority,
         delay=duration(item.delay),
-        due_time=_timestamp(item.due_time, "due_time"),
+        due_time=timestamp(item.due_time, "due_time"),
         ttl=duration(item.ttl),
         key_scope=item.key_scope if item.key else "",
         max_age=duration(item.max_age),
         keep_key=duration(item.keep_key),
         key_window=duration(item.key_window),
         on_failure=item.on_failure,
+        max_delay=duration(item.max_delay),
     )
 
 
@@ -249,6 +250,7 @@ def item(message: pb.Item) -> Item:
         handler=_HANDLERS.get(message.handler),
         outdated=message.outdated,
         failure_checkpoint=message.failure.checkpoint if has_failure else b"",
+        failure_archive_bytes=message.failure.archive_bytes if has_failure else 0,
     )
     return frozen(draft)
 
@@ -274,12 +276,13 @@ def saved(message: pb.Saved) -> Saved:
             for it in message.signals
         ),
         wait_for=_signal_wait(message.wait_for) if message.HasField("wait_for") else None,
+        archive_bytes=message.archive_bytes,
     )
 
 
 def _signal_wait(message: pb.SignalWait) -> SignalWait:
-    state = _WAIT_STATES.get(message.state, "waiting")
-    return SignalWait(name=message.name, state=state, end_time=_time(message, "end_time"))
+    state, others = _WAIT_STATES.get(message.state, "waiting"), tuple(message.other_names)
+    return SignalWait(name=message.name, state=state, end_time=_time(message, "end_time"), other_names=others)
 
 
 def children(message: pb.Children) -> Children:
@@ -298,8 +301,8 @@ def item_filter(filter: Filter) -> pb.ItemFilter:
         key=filter.key,
         error=filter.error,
         headers=filter.headers,
-        since_time=_timestamp(filter.since, "since"),
-        before_time=_timestamp(filter.before, "before"),
+        since_time=timestamp(filter.since, "since"),
+        before_time=timestamp(filter.before, "before"),
         cause=filter.cause and f"CAUSE_{filter.cause.upper()}",
         source_queue=filter.source,
         task=filter.task,
@@ -382,6 +385,7 @@ def schedule(message: pb.Schedule) -> Schedule:
             ttl=ttl,
             key_scope=new.key_scope,
             max_age=_length(new.max_age) or None,
+            max_delay=_length(new.max_delay) or None,
         ),
         next_time=_time(message, "next_time"),
         last_time=_time(message, "last_time"),

@@ -3,6 +3,7 @@
 import contextlib
 import secrets
 from collections.abc import Iterable, Mapping
+from datetime import datetime
 from typing import Any
 
 from ..errors import Denied, NotFound
@@ -29,6 +30,11 @@ def save(
     wait_for: str | None = None,
     timeout: Seconds | None = None,
     read_signal: int = 0,
+    other_names: Iterable[str] = (),
+    end_time: datetime | None = None,
+    archive: bytes = b"",
+    detached: bool = False,
+    recovers: bool = False,
 ) -> Steps[Children]:
     """Stores a running job's checkpoint and progress, and starts its children, all or nothing. Returns their counts.
 
@@ -45,10 +51,16 @@ def save(
         wait_for: Ends the lease. The job is delivered again once it has a signal with this name, or after `timeout`,
             which is up to 366 days. An empty name waits only for that time.
         read_signal: Removes the signal with this number.
+        other_names: Up to 7 further signals that end the wait.
+        end_time: In place of `timeout`. It must have a time zone.
+        archive: Appends up to 1 MiB and 4 KiB to the job's archive. It needs a checkpoint, and can have no children.
+        detached: The `children` are plain jobs, without a parent.
+        recovers: The job goes on after a step's final error, so a retry needs `undoes`.
 
     Raises:
         LeaseLost: The lease no longer counts.
     """
+    times: dict[str, Any] = {"timeout": convert.duration(timeout), "end_time": convert.timestamp(end_time, "end_time")}
     request = pb.SaveRequest(
         lease=convert.lease(lease),
         version=version,
@@ -59,10 +71,26 @@ def save(
         wait=wait,
         allow_siblings=allow_siblings,
         finished_step=finished_step,
-        wait_for=None if wait_for is None else pb.SignalWait(name=wait_for, timeout=convert.duration(timeout)),
+        wait_for=None if wait_for is None else pb.SignalWait(name=wait_for, other_names=other_names, **times),
         read_signal=read_signal,
+        archive=archive,
+        detached=detached,
+        recovers=recovers,
     )
     return convert.children((yield from session.call("Save", request)).children)
+
+
+def read_archive(session: Session, lease: Item | int, offset: int = 0, *, of_failure: bool = False) -> Steps[bytes]:
+    """Reads up to 1 MiB of a running job's archive, from this offset. It is empty at the end.
+
+    Args:
+        of_failure: For a failure handler, the archive of the dead job.
+
+    Raises:
+        LeaseLost: The lease no longer counts.
+    """
+    request = pb.ReadArchiveRequest(lease=convert.lease(lease), offset=offset, of_failure=of_failure)
+    return bytes((yield from session.call("ReadArchive", request)).data)
 
 
 def list_results(session: Session, of: Item | int | JobId, *, after: int = 0, limit: int = 1000) -> Steps[ResultPage]:

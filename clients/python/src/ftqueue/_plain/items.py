@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Unpack
 
 from ..errors import Error
-from ..values import Item, ItemOptions, NewItem, Received, Seconds
+from ..values import Item, ItemOptions, Misfit, NewItem, Received, Seconds
 from . import convert, pb
 from .session import Session
 from .steps import Steps, Wait
@@ -198,6 +198,7 @@ def release(
     dead: bool = False,
     snooze: bool = False,
     not_begun: bool = False,
+    misfit: Misfit | None = None,
 ) -> Steps[list[int]]:
     """Gives any number of leased items back.
 
@@ -208,6 +209,8 @@ def release(
         dead: Another attempt would not help.
         snooze: The job asks to run later. This is `untried`, but outside a group the item joins the end of the queue.
         not_begun: None of the job's code has run. This is `untried`, and the delivery does not count against a rate.
+        misfit: Instead of those: this worker's `code` cannot run the job, or the cluster has no `room` for what it must
+            save. It costs no attempt, and the cluster chooses the delay.
 
     Returns:
         The leases that no longer count. After a failover, these can include leases that the first try has released.
@@ -223,6 +226,7 @@ def release(
             dead=dead,
             snooze=snooze,
             not_begun=not_begun,
+            misfit=misfit and f"MISFIT_{misfit.upper()}",
         )
         lost += (yield from session.call("Release", request)).lost
     return lost

@@ -519,7 +519,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 
 class NewItem(_message.Message):
-    __slots__ = ("body", "text", "headers", "group", "delay", "due_time", "priority", "key", "ttl", "replace", "key_scope", "max_age", "keep_key", "key_window", "on_failure")
+    __slots__ = ("body", "text", "headers", "group", "delay", "due_time", "priority", "key", "ttl", "replace", "key_scope", "max_age", "keep_key", "key_window", "on_failure", "max_delay")
     class HeadersEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -542,6 +542,7 @@ class NewItem(_message.Message):
     KEEP_KEY_FIELD_NUMBER: _ClassVar[int]
     KEY_WINDOW_FIELD_NUMBER: _ClassVar[int]
     ON_FAILURE_FIELD_NUMBER: _ClassVar[int]
+    MAX_DELAY_FIELD_NUMBER: _ClassVar[int]
     body: bytes
     text: str
     headers: _containers.ScalarMap[str, str]
@@ -557,7 +558,8 @@ class NewItem(_message.Message):
     keep_key: _duration_pb2.Duration
     key_window: _duration_pb2.Duration
     on_failure: bool
-    def __init__(self, body: _Optional[bytes] = ..., text: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., group: _Optional[str] = ..., delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., replace: _Optional[bool] = ..., key_scope: _Optional[str] = ..., max_age: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., keep_key: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., key_window: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., on_failure: _Optional[bool] = ...) -> None: ...
+    max_delay: _duration_pb2.Duration
+    def __init__(self, body: _Optional[bytes] = ..., text: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., group: _Optional[str] = ..., delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., replace: _Optional[bool] = ..., key_scope: _Optional[str] = ..., max_age: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., keep_key: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., key_window: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., on_failure: _Optional[bool] = ..., max_delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
 
 class Item(_message.Message):
     __slots__ = ("id", "lease", "queue", "body", "text", "headers", "attempts", "last_error", "time_left", "push_time", "state", "body_lost", "group", "due_time", "priority", "key", "replace", "expire_time", "worker", "waits_for", "topic", "first_time", "source", "move_time", "suspect", "max_attempts", "task", "saved", "child", "parent", "failure", "key_scope", "remove_time", "handler", "outdated")
@@ -663,7 +665,7 @@ class Item(_message.Message):
     def __init__(self, id: _Optional[int] = ..., lease: _Optional[int] = ..., queue: _Optional[str] = ..., body: _Optional[bytes] = ..., text: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., attempts: _Optional[int] = ..., last_error: _Optional[str] = ..., time_left: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., push_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., state: _Optional[_Union[Item.State, str]] = ..., body_lost: _Optional[bool] = ..., group: _Optional[str] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., replace: _Optional[bool] = ..., expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., worker: _Optional[str] = ..., waits_for: _Optional[int] = ..., topic: _Optional[str] = ..., first_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., source: _Optional[_Union[Source, _Mapping]] = ..., move_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., suspect: _Optional[bool] = ..., max_attempts: _Optional[int] = ..., task: _Optional[str] = ..., saved: _Optional[_Union[Saved, _Mapping]] = ..., child: _Optional[bool] = ..., parent: _Optional[_Union[JobId, _Mapping]] = ..., failure: _Optional[_Union[Failure, _Mapping]] = ..., key_scope: _Optional[str] = ..., remove_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., handler: _Optional[_Union[Item.Handler, str]] = ..., outdated: _Optional[bool] = ...) -> None: ...
 
 class Failure(_message.Message):
-    __slots__ = ("queue", "id", "task", "cause", "error", "attempts", "key", "checkpoint")
+    __slots__ = ("queue", "id", "task", "cause", "error", "attempts", "key", "checkpoint", "archive_bytes")
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     TASK_FIELD_NUMBER: _ClassVar[int]
@@ -672,6 +674,7 @@ class Failure(_message.Message):
     ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     CHECKPOINT_FIELD_NUMBER: _ClassVar[int]
+    ARCHIVE_BYTES_FIELD_NUMBER: _ClassVar[int]
     queue: str
     id: int
     task: str
@@ -680,7 +683,8 @@ class Failure(_message.Message):
     attempts: int
     key: str
     checkpoint: bytes
-    def __init__(self, queue: _Optional[str] = ..., id: _Optional[int] = ..., task: _Optional[str] = ..., cause: _Optional[_Union[ItemFilter.Cause, str]] = ..., error: _Optional[str] = ..., attempts: _Optional[int] = ..., key: _Optional[str] = ..., checkpoint: _Optional[bytes] = ...) -> None: ...
+    archive_bytes: int
+    def __init__(self, queue: _Optional[str] = ..., id: _Optional[int] = ..., task: _Optional[str] = ..., cause: _Optional[_Union[ItemFilter.Cause, str]] = ..., error: _Optional[str] = ..., attempts: _Optional[int] = ..., key: _Optional[str] = ..., checkpoint: _Optional[bytes] = ..., archive_bytes: _Optional[int] = ...) -> None: ...
 
 class JobId(_message.Message):
     __slots__ = ("queue", "id")
@@ -691,7 +695,7 @@ class JobId(_message.Message):
     def __init__(self, queue: _Optional[str] = ..., id: _Optional[int] = ...) -> None: ...
 
 class Saved(_message.Message):
-    __slots__ = ("version", "checkpoint", "progress", "children", "wait", "signals", "wait_for")
+    __slots__ = ("version", "checkpoint", "progress", "children", "wait", "signals", "wait_for", "archive_bytes")
     VERSION_FIELD_NUMBER: _ClassVar[int]
     CHECKPOINT_FIELD_NUMBER: _ClassVar[int]
     PROGRESS_FIELD_NUMBER: _ClassVar[int]
@@ -699,6 +703,7 @@ class Saved(_message.Message):
     WAIT_FIELD_NUMBER: _ClassVar[int]
     SIGNALS_FIELD_NUMBER: _ClassVar[int]
     WAIT_FOR_FIELD_NUMBER: _ClassVar[int]
+    ARCHIVE_BYTES_FIELD_NUMBER: _ClassVar[int]
     version: int
     checkpoint: bytes
     progress: Progress
@@ -706,7 +711,8 @@ class Saved(_message.Message):
     wait: int
     signals: _containers.RepeatedCompositeFieldContainer[Signal]
     wait_for: SignalWait
-    def __init__(self, version: _Optional[int] = ..., checkpoint: _Optional[bytes] = ..., progress: _Optional[_Union[Progress, _Mapping]] = ..., children: _Optional[_Union[Children, _Mapping]] = ..., wait: _Optional[int] = ..., signals: _Optional[_Iterable[_Union[Signal, _Mapping]]] = ..., wait_for: _Optional[_Union[SignalWait, _Mapping]] = ...) -> None: ...
+    archive_bytes: int
+    def __init__(self, version: _Optional[int] = ..., checkpoint: _Optional[bytes] = ..., progress: _Optional[_Union[Progress, _Mapping]] = ..., children: _Optional[_Union[Children, _Mapping]] = ..., wait: _Optional[int] = ..., signals: _Optional[_Iterable[_Union[Signal, _Mapping]]] = ..., wait_for: _Optional[_Union[SignalWait, _Mapping]] = ..., archive_bytes: _Optional[int] = ...) -> None: ...
 
 class Signal(_message.Message):
     __slots__ = ("number", "name", "body", "sender", "send_time")
@@ -723,7 +729,7 @@ class Signal(_message.Message):
     def __init__(self, number: _Optional[int] = ..., name: _Optional[str] = ..., body: _Optional[bytes] = ..., sender: _Optional[str] = ..., send_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class SignalWait(_message.Message):
-    __slots__ = ("name", "timeout", "end_time", "state")
+    __slots__ = ("name", "timeout", "end_time", "state", "other_names")
     class State(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         STATE_UNSPECIFIED: _ClassVar[SignalWait.State]
@@ -738,11 +744,13 @@ class SignalWait(_message.Message):
     TIMEOUT_FIELD_NUMBER: _ClassVar[int]
     END_TIME_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
+    OTHER_NAMES_FIELD_NUMBER: _ClassVar[int]
     name: str
     timeout: _duration_pb2.Duration
     end_time: _timestamp_pb2.Timestamp
     state: SignalWait.State
-    def __init__(self, name: _Optional[str] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., state: _Optional[_Union[SignalWait.State, str]] = ...) -> None: ...
+    other_names: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, name: _Optional[str] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., state: _Optional[_Union[SignalWait.State, str]] = ..., other_names: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Progress(_message.Message):
     __slots__ = ("done", "total")
@@ -981,7 +989,15 @@ class CheckLeasesResponse(_message.Message):
     def __init__(self, cancelled: _Optional[_Iterable[int]] = ..., lost: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class ReleaseRequest(_message.Message):
-    __slots__ = ("leases", "error", "delay", "untried", "dead", "queue", "ids", "snooze", "not_begun")
+    __slots__ = ("leases", "error", "delay", "untried", "dead", "queue", "ids", "snooze", "not_begun", "misfit")
+    class Misfit(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        MISFIT_UNSPECIFIED: _ClassVar[ReleaseRequest.Misfit]
+        MISFIT_CODE: _ClassVar[ReleaseRequest.Misfit]
+        MISFIT_ROOM: _ClassVar[ReleaseRequest.Misfit]
+    MISFIT_UNSPECIFIED: ReleaseRequest.Misfit
+    MISFIT_CODE: ReleaseRequest.Misfit
+    MISFIT_ROOM: ReleaseRequest.Misfit
     LEASES_FIELD_NUMBER: _ClassVar[int]
     ERROR_FIELD_NUMBER: _ClassVar[int]
     DELAY_FIELD_NUMBER: _ClassVar[int]
@@ -991,6 +1007,7 @@ class ReleaseRequest(_message.Message):
     IDS_FIELD_NUMBER: _ClassVar[int]
     SNOOZE_FIELD_NUMBER: _ClassVar[int]
     NOT_BEGUN_FIELD_NUMBER: _ClassVar[int]
+    MISFIT_FIELD_NUMBER: _ClassVar[int]
     leases: _containers.RepeatedScalarFieldContainer[int]
     error: str
     delay: _duration_pb2.Duration
@@ -1000,7 +1017,8 @@ class ReleaseRequest(_message.Message):
     ids: _containers.RepeatedScalarFieldContainer[int]
     snooze: bool
     not_begun: bool
-    def __init__(self, leases: _Optional[_Iterable[int]] = ..., error: _Optional[str] = ..., delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., untried: _Optional[bool] = ..., dead: _Optional[bool] = ..., queue: _Optional[str] = ..., ids: _Optional[_Iterable[int]] = ..., snooze: _Optional[bool] = ..., not_begun: _Optional[bool] = ...) -> None: ...
+    misfit: ReleaseRequest.Misfit
+    def __init__(self, leases: _Optional[_Iterable[int]] = ..., error: _Optional[str] = ..., delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., untried: _Optional[bool] = ..., dead: _Optional[bool] = ..., queue: _Optional[str] = ..., ids: _Optional[_Iterable[int]] = ..., snooze: _Optional[bool] = ..., not_begun: _Optional[bool] = ..., misfit: _Optional[_Union[ReleaseRequest.Misfit, str]] = ...) -> None: ...
 
 class ReleaseResponse(_message.Message):
     __slots__ = ("lost", "sequence")
@@ -1035,7 +1053,7 @@ class AddTracebacksResponse(_message.Message):
     def __init__(self, sequence: _Optional[int] = ...) -> None: ...
 
 class SaveRequest(_message.Message):
-    __slots__ = ("lease", "version", "checkpoint", "progress", "children", "drop_results_through", "wait", "allow_siblings", "finished_step", "wait_for", "read_signal")
+    __slots__ = ("lease", "version", "checkpoint", "progress", "children", "drop_results_through", "wait", "allow_siblings", "finished_step", "wait_for", "read_signal", "archive", "detached", "recovers")
     LEASE_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     CHECKPOINT_FIELD_NUMBER: _ClassVar[int]
@@ -1047,6 +1065,9 @@ class SaveRequest(_message.Message):
     FINISHED_STEP_FIELD_NUMBER: _ClassVar[int]
     WAIT_FOR_FIELD_NUMBER: _ClassVar[int]
     READ_SIGNAL_FIELD_NUMBER: _ClassVar[int]
+    ARCHIVE_FIELD_NUMBER: _ClassVar[int]
+    DETACHED_FIELD_NUMBER: _ClassVar[int]
+    RECOVERS_FIELD_NUMBER: _ClassVar[int]
     lease: int
     version: int
     checkpoint: bytes
@@ -1058,7 +1079,28 @@ class SaveRequest(_message.Message):
     finished_step: bool
     wait_for: SignalWait
     read_signal: int
-    def __init__(self, lease: _Optional[int] = ..., version: _Optional[int] = ..., checkpoint: _Optional[bytes] = ..., progress: _Optional[_Union[Progress, _Mapping]] = ..., children: _Optional[_Iterable[_Union[Batch, _Mapping]]] = ..., drop_results_through: _Optional[int] = ..., wait: _Optional[int] = ..., allow_siblings: _Optional[bool] = ..., finished_step: _Optional[bool] = ..., wait_for: _Optional[_Union[SignalWait, _Mapping]] = ..., read_signal: _Optional[int] = ...) -> None: ...
+    archive: bytes
+    detached: bool
+    recovers: bool
+    def __init__(self, lease: _Optional[int] = ..., version: _Optional[int] = ..., checkpoint: _Optional[bytes] = ..., progress: _Optional[_Union[Progress, _Mapping]] = ..., children: _Optional[_Iterable[_Union[Batch, _Mapping]]] = ..., drop_results_through: _Optional[int] = ..., wait: _Optional[int] = ..., allow_siblings: _Optional[bool] = ..., finished_step: _Optional[bool] = ..., wait_for: _Optional[_Union[SignalWait, _Mapping]] = ..., read_signal: _Optional[int] = ..., archive: _Optional[bytes] = ..., detached: _Optional[bool] = ..., recovers: _Optional[bool] = ...) -> None: ...
+
+class ReadArchiveRequest(_message.Message):
+    __slots__ = ("lease", "offset", "of_failure")
+    LEASE_FIELD_NUMBER: _ClassVar[int]
+    OFFSET_FIELD_NUMBER: _ClassVar[int]
+    OF_FAILURE_FIELD_NUMBER: _ClassVar[int]
+    lease: int
+    offset: int
+    of_failure: bool
+    def __init__(self, lease: _Optional[int] = ..., offset: _Optional[int] = ..., of_failure: _Optional[bool] = ...) -> None: ...
+
+class ReadArchiveResponse(_message.Message):
+    __slots__ = ("data", "sequence")
+    DATA_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    data: bytes
+    sequence: int
+    def __init__(self, data: _Optional[bytes] = ..., sequence: _Optional[int] = ...) -> None: ...
 
 class SaveResponse(_message.Message):
     __slots__ = ("children", "sequence", "duplicate", "waits")
@@ -1687,6 +1729,118 @@ class GroupPlace(_message.Message):
     behind: int
     turn: int
     def __init__(self, behind: _Optional[int] = ..., turn: _Optional[int] = ...) -> None: ...
+
+class ChangeJobsRequest(_message.Message):
+    __slots__ = ("queue", "change", "filter", "ids", "dry_run", "page_token", "to_queue", "mode", "failed_only", "with_descendants", "without_letters", "limit")
+    class Change(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        CHANGE_UNSPECIFIED: _ClassVar[ChangeJobsRequest.Change]
+        CHANGE_RETRY: _ClassVar[ChangeJobsRequest.Change]
+        CHANGE_RETRY_NOW: _ClassVar[ChangeJobsRequest.Change]
+        CHANGE_CANCEL: _ClassVar[ChangeJobsRequest.Change]
+        CHANGE_REMOVE: _ClassVar[ChangeJobsRequest.Change]
+        CHANGE_MOVE: _ClassVar[ChangeJobsRequest.Change]
+    CHANGE_UNSPECIFIED: ChangeJobsRequest.Change
+    CHANGE_RETRY: ChangeJobsRequest.Change
+    CHANGE_RETRY_NOW: ChangeJobsRequest.Change
+    CHANGE_CANCEL: ChangeJobsRequest.Change
+    CHANGE_REMOVE: ChangeJobsRequest.Change
+    CHANGE_MOVE: ChangeJobsRequest.Change
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    CHANGE_FIELD_NUMBER: _ClassVar[int]
+    FILTER_FIELD_NUMBER: _ClassVar[int]
+    IDS_FIELD_NUMBER: _ClassVar[int]
+    DRY_RUN_FIELD_NUMBER: _ClassVar[int]
+    PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    TO_QUEUE_FIELD_NUMBER: _ClassVar[int]
+    MODE_FIELD_NUMBER: _ClassVar[int]
+    FAILED_ONLY_FIELD_NUMBER: _ClassVar[int]
+    WITH_DESCENDANTS_FIELD_NUMBER: _ClassVar[int]
+    WITHOUT_LETTERS_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    queue: str
+    change: ChangeJobsRequest.Change
+    filter: ItemFilter
+    ids: _containers.RepeatedScalarFieldContainer[int]
+    dry_run: bool
+    page_token: str
+    to_queue: str
+    mode: RetryMode
+    failed_only: bool
+    with_descendants: bool
+    without_letters: bool
+    limit: int
+    def __init__(self, queue: _Optional[str] = ..., change: _Optional[_Union[ChangeJobsRequest.Change, str]] = ..., filter: _Optional[_Union[ItemFilter, _Mapping]] = ..., ids: _Optional[_Iterable[int]] = ..., dry_run: _Optional[bool] = ..., page_token: _Optional[str] = ..., to_queue: _Optional[str] = ..., mode: _Optional[_Union[RetryMode, str]] = ..., failed_only: _Optional[bool] = ..., with_descendants: _Optional[bool] = ..., without_letters: _Optional[bool] = ..., limit: _Optional[int] = ...) -> None: ...
+
+class ChangeJobsResponse(_message.Message):
+    __slots__ = ("found", "changed", "left_out", "skipped", "left_dead", "next_page_token", "start_token", "parents", "descendants", "sleeping", "key_owners", "freed_keys", "sequence")
+    FOUND_FIELD_NUMBER: _ClassVar[int]
+    CHANGED_FIELD_NUMBER: _ClassVar[int]
+    LEFT_OUT_FIELD_NUMBER: _ClassVar[int]
+    SKIPPED_FIELD_NUMBER: _ClassVar[int]
+    LEFT_DEAD_FIELD_NUMBER: _ClassVar[int]
+    NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    START_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    PARENTS_FIELD_NUMBER: _ClassVar[int]
+    DESCENDANTS_FIELD_NUMBER: _ClassVar[int]
+    SLEEPING_FIELD_NUMBER: _ClassVar[int]
+    KEY_OWNERS_FIELD_NUMBER: _ClassVar[int]
+    FREED_KEYS_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    found: int
+    changed: int
+    left_out: _containers.RepeatedCompositeFieldContainer[LeftOut]
+    skipped: int
+    left_dead: _containers.RepeatedCompositeFieldContainer[LeftDead]
+    next_page_token: str
+    start_token: str
+    parents: int
+    descendants: int
+    sleeping: int
+    key_owners: _containers.RepeatedScalarFieldContainer[str]
+    freed_keys: int
+    sequence: int
+    def __init__(self, found: _Optional[int] = ..., changed: _Optional[int] = ..., left_out: _Optional[_Iterable[_Union[LeftOut, _Mapping]]] = ..., skipped: _Optional[int] = ..., left_dead: _Optional[_Iterable[_Union[LeftDead, _Mapping]]] = ..., next_page_token: _Optional[str] = ..., start_token: _Optional[str] = ..., parents: _Optional[int] = ..., descendants: _Optional[int] = ..., sleeping: _Optional[int] = ..., key_owners: _Optional[_Iterable[str]] = ..., freed_keys: _Optional[int] = ..., sequence: _Optional[int] = ...) -> None: ...
+
+class LeftOut(_message.Message):
+    __slots__ = ("why", "count", "message")
+    class Why(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        WHY_UNSPECIFIED: _ClassVar[LeftOut.Why]
+        WHY_CANCELLED: _ClassVar[LeftOut.Why]
+        WHY_EXPIRED: _ClassVar[LeftOut.Why]
+        WHY_ERROR_NOT_KEPT: _ClassVar[LeftOut.Why]
+        WHY_HANDLER: _ClassVar[LeftOut.Why]
+        WHY_WAITING: _ClassVar[LeftOut.Why]
+        WHY_IN_FLOW: _ClassVar[LeftOut.Why]
+        WHY_NO_SOURCE: _ClassVar[LeftOut.Why]
+        WHY_NO_SUCH_JOB: _ClassVar[LeftOut.Why]
+        WHY_UNCHANGED: _ClassVar[LeftOut.Why]
+        WHY_NOT_ALLOWED: _ClassVar[LeftOut.Why]
+        WHY_LETTERS_HIDDEN: _ClassVar[LeftOut.Why]
+        WHY_REMOVED: _ClassVar[LeftOut.Why]
+        WHY_SETTLING: _ClassVar[LeftOut.Why]
+    WHY_UNSPECIFIED: LeftOut.Why
+    WHY_CANCELLED: LeftOut.Why
+    WHY_EXPIRED: LeftOut.Why
+    WHY_ERROR_NOT_KEPT: LeftOut.Why
+    WHY_HANDLER: LeftOut.Why
+    WHY_WAITING: LeftOut.Why
+    WHY_IN_FLOW: LeftOut.Why
+    WHY_NO_SOURCE: LeftOut.Why
+    WHY_NO_SUCH_JOB: LeftOut.Why
+    WHY_UNCHANGED: LeftOut.Why
+    WHY_NOT_ALLOWED: LeftOut.Why
+    WHY_LETTERS_HIDDEN: LeftOut.Why
+    WHY_REMOVED: LeftOut.Why
+    WHY_SETTLING: LeftOut.Why
+    WHY_FIELD_NUMBER: _ClassVar[int]
+    COUNT_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    why: LeftOut.Why
+    count: int
+    message: str
+    def __init__(self, why: _Optional[_Union[LeftOut.Why, str]] = ..., count: _Optional[int] = ..., message: _Optional[str] = ...) -> None: ...
 
 class ChangeItemsRequest(_message.Message):
     __slots__ = ("queue", "action", "ids", "states", "before_lease", "mode", "failed_only")

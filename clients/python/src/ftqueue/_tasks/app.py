@@ -24,9 +24,9 @@ from .hooks import Hook, Send, around_send, store_once
 from .job import Job
 from .lifespan import Lifespan
 from .offshoots import current_lease
+from .options import check_external, retry_delays
 from .result_task import ResultDecorator, ResultTask
 from .signals import handle_signals
-from .stubs import queues_of_stubs, stubs_among
 from .task import Task, TaskDecorator, TaskOptions, TypedTask
 from .worker import Worker, WorkOptions
 
@@ -110,9 +110,15 @@ class App:
     @overload
     def task(self, /, *, keep_result: Seconds, **options: Unpack[TaskOptions]) -> ResultDecorator: ...
 
+    @overload
+    def task(self, name: str, /, **options: Unpack[TaskOptions]) -> TypedTask[..., Any]: ...
+
+    @overload
+    def task(self, name: str, /, *, keep_result: Seconds, **options: Unpack[TaskOptions]) -> ResultTask[..., Any]: ...
+
     def task(
         self,
-        function: Callable[..., object] | None = None,
+        function: Callable[..., object] | str | None = None,
         /,
         *,
         keep_result: Seconds | None = None,
@@ -122,6 +128,9 @@ class App:
 
         `async def` runs on the worker's event loop, and `def` on a thread. If it returns, the item is done. If it
         raises, the item gets another attempt.
+
+        With a name in place of the function, it declares a task that another program runs. Its sends take any keyword
+        arguments. To give such a task types, use the option `external`.
 
         Args:
             keep_result: Keep what it returns for this long, 1 s to 366 days. `ResultTask.result` waits for it.
@@ -139,6 +148,11 @@ class App:
             )
             if task.name in self.tasks:
                 raise ValueError(f"the app has a task {task.name} already: give this one another name")
+            if task.external:
+                check_external(options, task.name)
+                self._declared.external.add(task.name)
+            if delays := retry_delays(options):
+                self._declared.retry_delays[task.name] = delays
             on_failure = options.get("on_failure")
             handler = None if on_failure is None else self._handler(task, on_failure)
             if (cron := options.get("cron")) is not None:
@@ -147,6 +161,9 @@ class App:
             self.tasks |= {each.name: each for each in (task, handler) if each}
             return task
 
+        if isinstance(function, str):
+            options |= {"name": function, "external": True}
+            return add(lambda job, /, **arguments: None)
         return add(function) if function else add
 
     def publish(
@@ -193,8 +210,8 @@ class App:
     def on_start(self, hook: H) -> H:
         """A decorator for a function without arguments, which each process of a worker calls before its first job.
 
-        Start shared helpers here, such as a browser or a pool of connections. They belong to no job, so no job's time
-        limit ends them. `async def` runs on the jobs' event loop, and `def` on a thread. Jobs share that thread only
+        Start shared helpers here, such as a browser or a pool of connections. They belong to no job, so no stopped job
+        waits for them. `async def` runs on the jobs' event loop, and `def` on a thread. Jobs share that thread only
         with a concurrency of 1. If it raises, the process does not start, and no stop hook runs.
         """
         self._lifespan.starts.append(hook)
@@ -214,7 +231,7 @@ class App:
 
         Args:
             work: Whether workers without the option `queues` run its jobs, as they do by default. But they
-                leave a dead-letter queue alone unless a task names it, and one whose tasks have no code.
+                leave a dead-letter queue alone unless a task names it, and one whose tasks are all external.
         """
         self._declared.add_queue(name, settings)
         if work is not None:
@@ -243,7 +260,7 @@ class App:
 
         Raises:
             ftqueue.Error: The cluster refuses the worker. If the cluster is merely down, the worker keeps trying.
-                With the reason `JOBS_HANG`, jobs that do not stop have all its slots.
+                With the reason `JOBS_HANG`, too many jobs do not stop, so the program must end.
         """
         _pipes.outlive_readers()
         _log_queue.start()
@@ -303,42 +320,17 @@ class App:
         return list(self._declare(pb.DeclareRequest.MODE_CHECK).differences)
 
     def _declare(self, mode: pb.DeclareRequest.Mode) -> pb.DeclareResponse:
-        self._note_stubs()
         return run(declare(self.client._session, self._declared.request(self.tasks, self._queues()), mode))
 
-    def _note_stubs(self) -> None:
-        stubs, works = stubs_among(self.tasks.values()), self._declared.works
-        self._declared.stubs = {name for name in stubs if not works.get(self.tasks[name].queue)}
-
     def _worker(self, options: WorkOptions) -> Worker:
-        return Worker((self.client, self.async_client), self.tasks, self._served(options), self._declared, options)
+        return Worker((self.client, self.async_client), self.tasks, self._queues(), self._declared, options)
 
-    def _queues(self, *, with_stubs: bool = False) -> list[str]:
-        """Those that a worker serves by default. The fake runs stubs too, because it has no other program."""
+    def _queues(self) -> list[str]:
+        """Those that a worker serves by default."""
         declared, of_tasks = self._declared, {task.queue for task in self.tasks.values()}
-        spared = {
-            *declared.only_for_dead_letters(of_tasks),
-            *(() if with_stubs else queues_of_stubs(self.tasks.values())),
-        }
-        served = [queue for queue in self._all_queues() if declared.works.get(queue, queue not in spared)]
-        for name in () if with_stubs else sorted(stubs_among(self.tasks.values())):
-            if name + ON_FAILURE in self.tasks and (queue := self.tasks[name].queue) not in served:
-                why = f"the task has no code, so this app leaves queue {queue!r} to other workers"
-                cure = "Move the handler to the program that runs the task"
-                raise ValueError(f"the on_failure of the task {name} would never run: {why}. {cure}")
-        return served
-
-    def _served(self, options: WorkOptions) -> list[str]:
-        """The same for a worker that starts. It says what it leaves out."""
-        served, declared = self._queues(), self._declared
-        self._note_stubs()
-        no_ops = queues_of_stubs(self.tasks.values(), any_pass=True)
-        declared.no_op_queues = [queue for queue in served if queue in no_ops and queue not in declared.works]
-        for queue in self._queues(with_stubs=True) if options.get("queues") is None else ():
-            if queue not in served:
-                message = "queue %r is left to other workers: its tasks have no code. Else give it work=True"
-                log.info(message, queue)
-        return served
+        own = {task.queue for task in self.tasks.values() if not task.external}
+        spared = {*declared.only_for_dead_letters(of_tasks), *(of_tasks - own)}
+        return [queue for queue in self._all_queues() if declared.works.get(queue, queue not in spared)]
 
     def _all_queues(self) -> list[str]:
         return list(dict.fromkeys([*(task.queue for task in self.tasks.values()), *self._declared.queue_names()]))

@@ -77,9 +77,12 @@ class Codec:
         try:
             return self._decode(arguments, headers)
         except ValueError:
-            if not (paths := _split_defaults(headers.get(TYPED, ""))[0]):
+            # With this form of the header, a value can be of a subclass, whose own fields the annotation lacks.
+            if headers.get(TYPED, "").startswith("{"):
                 raise
-        known = {name: without_unknown(plain, self._hint(name), paths, name) for name, plain in arguments.items()}
+        paths, known = _split_defaults(headers.get(TYPED, ""))[0], dict(arguments)
+        with contextlib.suppress(RecursionError):
+            known = {name: without_unknown(plain, self._hint(name), paths, name) for name, plain in arguments.items()}
         return self._decode(known, headers)
 
     def _decode(self, arguments: Mapping[str, Any], headers: Mapping[str, str]) -> dict[str, Any]:
@@ -105,7 +108,6 @@ class Codec:
             try:
                 converted |= self.decode({name: plain}, headers)
             except ValueError:
-                # With this form of the header, a value can be of a subclass, whose own fields the annotation lacks.
                 if headers.get(TYPED, "").startswith("{"):
                     raise
                 converted |= self.decode({name: without_unknown(plain, self._hint(name))}, headers)

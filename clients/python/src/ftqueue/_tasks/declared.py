@@ -1,16 +1,14 @@
 """The queues, schedules and subscriptions that an app declares."""
 
 import dataclasses
-import logging
 from collections.abc import Collection, Mapping
 
 from .._flows.values import ON_FAILURE
 from .._plain import convert, pb
 from ..values import NewItem, QueueSettings
-from . import events, limits
+from . import events, limits, outcome
 from .host import TaskFacts
-
-log = logging.getLogger("ftqueue")
+from .job import Job
 
 
 @dataclasses.dataclass
@@ -22,8 +20,8 @@ class Declared:
         works: Whether workers serve a queue, where the app says so.
         schedules: The cron, the time zone and the job of each, by queue and name.
         subscriptions: Whether each is lossy, by queue and pattern.
-        stubs: The tasks whose jobs its workers give back, because they stand for functions of another program.
-        no_op_queues: Those that its workers serve by default, although their tasks only have the body `pass`.
+        external: The tasks that another program runs.
+        retry_delays: By task, its options `retry_delay` and `max_retry_delay`, if it has one.
     """
 
     app: str
@@ -31,8 +29,8 @@ class Declared:
     works: dict[str, bool] = dataclasses.field(default_factory=dict)
     schedules: dict[tuple[str, str], tuple[str, str, NewItem]] = dataclasses.field(default_factory=dict)
     subscriptions: dict[tuple[str, str], bool] = dataclasses.field(default_factory=dict)
-    stubs: set[str] = dataclasses.field(default_factory=set)
-    no_op_queues: list[str] = dataclasses.field(default_factory=list, compare=False)
+    external: set[str] = dataclasses.field(default_factory=set)
+    retry_delays: dict[str, QueueSettings] = dataclasses.field(default_factory=dict)
 
     def add_queue(self, name: str, settings: QueueSettings) -> None:
         # Validate now, so that the traceback of a mistake points at the declaration.
@@ -66,10 +64,16 @@ class Declared:
         others = {*of_tasks, *self.works, *(queue for queue, _ in self.schedules)}
         return [queue for queue in self.settings if queue in targets - others]
 
-    def warn_of_no_ops(self) -> None:
-        for queue in self.no_op_queues:
-            cure = "if another program runs them, write `...` for `pass`. Else give app.queue work=True"
-            log.warning("this worker acks the jobs of queue %r without any work: %s", queue, cure)
+    def delayed(self, job: Job, back: outcome.GiveBack, *, can_jitter: bool = True) -> outcome.GiveBack:
+        """Applies the retry delays of the job's task. What it lacks comes from `App.queue`, or is a new queue's."""
+        if not (own := self.retry_delays.get(job.task)):
+            return back
+        settings = self.settings.get(job.item.queue, QueueSettings()) | own
+        first, longest = settings.get("retry_delay") or 1, settings.get("max_retry_delay") or 600
+        has_jitter = can_jitter and settings.get("retry_jitter") is not False
+        return outcome.with_retry_delay(
+            job, back, convert.seconds(first), convert.seconds(longest), has_jitter=has_jitter
+        )
 
     def subscribers(self, topic: str) -> list[str]:
         return [queue for queue, pattern in self.subscriptions if events.matches(pattern, topic)]
@@ -91,7 +95,7 @@ class Declared:
                     on_failure=name + ON_FAILURE in tasks,
                     max_attempts=min(task.max_attempts, 2**32 - 1),
                     handles_events=bool(task.topics),
-                    only_sent=name in self.stubs,
+                    only_sent=name in self.external,
                     undoes=task.undoes,
                 )
         return request

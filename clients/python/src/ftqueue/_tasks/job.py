@@ -6,9 +6,10 @@ import logging
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from datetime import timedelta
-from typing import Any, ParamSpec, Protocol, Unpack, cast
+from typing import Any, ParamSpec, Unpack, cast
 
 from .._flows.methods import FlowMethods
+from .._flows.protocols import Sendable
 from .._flows.values import LABEL, Ending, Kept, sibling_label
 from .._plain import convert
 from ..values import Item, ItemOptions, NewItem, Progress, Seconds
@@ -88,19 +89,6 @@ class JobStopped(BaseException):
     """Raised in a job's thread at its time limit, if it is cancelled or loses its lease, or if the worker must end."""
 
 
-class Sendable(Protocol[P]):
-    """What `Job.then` needs of a `Task`."""
-
-    name: str
-    queue: str
-
-    def item(self, /, *args: P.args, **kwargs: P.kwargs) -> NewItem: ...
-
-    def _item(self, args: tuple[Any, ...], kwargs: Mapping[str, Any], *, follow_up: bool = False) -> NewItem: ...
-
-    def _follow_up(self, item: NewItem) -> NewItem: ...
-
-
 class Job(FlowMethods):
     """One attempt at an item.
 
@@ -124,7 +112,7 @@ class Job(FlowMethods):
     # Its host sets these too: to pause its time limit, and to learn where that moves.
     _untimed: Callable[[], contextlib.AbstractContextManager[None]] = contextlib.nullcontext
     _on_move: Callable[[float], None] | None = None
-    # It has noted a follow-up or made a step inside `except`.
+    # It has noted a follow-up inside `except`.
     _reacts = False
 
     def __init__(self, item: Item, *, task: str = "") -> None:

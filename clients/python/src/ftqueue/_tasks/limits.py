@@ -76,4 +76,6 @@ def check_item(item: NewItem) -> int:
         raise ValueError(f"its key_scope can have {_MAX_NAME} bytes")
     if item.replace and not item.key:
         raise ValueError("replace needs a key")
+    if item.max_delay is not None and not (item.replace and 0.001 <= convert.seconds(item.max_delay) <= _MAX_AHEAD):
+        raise ValueError("its max_delay needs replace, and must be 1 ms to 366 days")
     return message.ByteSize()

@@ -4,13 +4,14 @@ import re
 from collections.abc import Callable, Container, Iterable, Mapping
 from datetime import datetime
 from numbers import Number
-from typing import Any, SupportsIndex
+from typing import Any, SupportsIndex, cast
 
 from .._plain import convert
-from ..values import NewItem, Seconds
+from ..values import NewItem, QueueSettings, Seconds
 from . import limits
 
 _FIELD = re.compile(r"\{(\w+)[}.\[:!]")
+_RETRY_DELAYS = ("retry_delay", "max_retry_delay")
 
 
 class Mistake(ValueError):
@@ -39,13 +40,13 @@ def _is(kind: type) -> Callable[[Any], bool]:
 
 _TAKES: dict[str, tuple[Callable[[Any], bool], str]] = {
     **dict.fromkeys(("time_limit", "keep_result", "delay", "ttl", "max_age"), (_is_time, "seconds or a timedelta")),
-    **dict.fromkeys(("keep_keys", "key_window"), (_is_time, "seconds or a timedelta")),
+    **dict.fromkeys(("keep_keys", "key_window", "max_delay", *_RETRY_DELAYS), (_is_time, "seconds or a timedelta")),
     **dict.fromkeys(("queue", "key", "group", "cron"), (_is(str), "a str")),
     **dict.fromkeys(("topics", "batch_queues"), (_is(Iterable), "a str, or a list of them")),
     "max_attempts": (_is(Number), "an int"),
     "priority": (_is(SupportsIndex), "an int"),
     "replace": (_is(SupportsIndex), "True or False"),
-    "undoes": (_is(bool), "True or False"),
+    **dict.fromkeys(("undoes", "external"), (_is(bool), "True or False")),
     "due_time": (_is(datetime), "a datetime with a time zone"),
     "headers": (_are_headers, "a mapping of str to str"),
     "on_failure": (callable, "a function"),
@@ -91,6 +92,22 @@ def kept_keys(options: Mapping[str, Any]) -> dict[str, Any]:
     """The fields of `NewItem` for the options of a task, or for the settings of a queue."""
     fields = {"keep_key": options.get("keep_keys"), "key_window": options.get("key_window")}
     return {name: time for name, time in fields.items() if time}
+
+
+def retry_delays(options: Mapping[str, Any]) -> QueueSettings:
+    """Those of a task's options. Raises `ValueError` outside the range of a queue's."""
+    given = {name: convert.seconds(options[name]) for name in _RETRY_DELAYS if options.get(name) is not None}
+    for name, seconds in given.items():
+        if not 1 <= seconds <= 12 * 3600:
+            raise ValueError(f"{name} must be 1 s to 12 h, not {options[name]!r}")
+    return cast(QueueSettings, given)
+
+
+def check_external(options: Mapping[str, object], task: str) -> None:
+    """Raises `ValueError` for an option that only the task's own program can apply."""
+    for name in ("on_failure", "topics"):
+        if options.get(name):
+            raise ValueError(f"the {name} of the task {task} would never run here: move it to the program that runs it")
 
 
 def check_for_events(options: Mapping[str, object], task: str) -> None:

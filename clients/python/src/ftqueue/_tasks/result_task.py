@@ -16,7 +16,6 @@ from .arguments import RETURNED, TYPED
 from .job import Job, Refused
 from .offshoots import current_lease
 from .options import check_types
-from .stubs import has_code
 from .task import Owner, TaskOptions, TypedTask
 
 P = ParamSpec("P")
@@ -83,7 +82,7 @@ class ResultTask(TypedTask[P, R], Generic[P, R]):
             return cast(R, self._return_codec.decode_known({RETURNED: plain}, headers)[RETURNED])
         except ValueError:
             # Nothing else tells a result that was stored unchecked: see `_flows.unchecked`.
-            if headers or not has_code(self):
+            if headers or self.external:
                 raise
         return cast(R, plain)
 

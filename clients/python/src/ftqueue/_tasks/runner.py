@@ -1,7 +1,6 @@
 """Running jobs: each from its item to its ack or release."""
 
 import asyncio
-import dataclasses
 import logging
 from collections.abc import Callable, Mapping
 
@@ -68,7 +67,7 @@ class Runner:
 
     def start(self, item: Item) -> None:
         task = task_of(self._host.tasks, item)
-        if task and task.name in self._settler.declared.stubs:
+        if task and task.name in self._settler.declared.external:
             task = None
         job, stop = Job(item, task=task.name if task else ""), self._loop.create_future()
         if task:
@@ -152,8 +151,6 @@ class Runner:
     async def _give_back(self, job: Job, back: GiveBack) -> None:
         if back.is_fault and job.task:
             self._pace.failed(job)
-        if back.untried and back.delay and not back.snooze:
-            back = dataclasses.replace(back, delay=self._pace.spread(back.delay))
         await self._settler.release(job, back)
 
 

@@ -133,12 +133,13 @@ class Settler:
         if self._draining.is_set():
             # Otherwise the worker's last Receive could get the item just as it is cancelled, which costs an attempt.
             await self.receives_ended.wait()
+        back = self.declared.delayed(job, back)
         if self._retry_at_once and not back.dead and (back.snooze or not back.untried):
             self._hurried[job.item.queue, job.id] += 1
             if self._hurried[job.item.queue, job.id] < _MOST_AT_ONCE:
                 back = dataclasses.replace(back, delay=0)
         try:
-            await self.persist(lambda: self._release(job, back))
+            await self.persist(lambda: self._client.release([job.item], **back.arguments()))
             if back.traceback and not back.untried:
                 self.tracebacks.add(job.item.queue, job.item.lease, back.traceback)
         except Error as error:
@@ -148,17 +149,6 @@ class Settler:
         """The group and the failure handler of a cancelled job wait for this, but only for some seconds."""
         with contextlib.suppress(Error):
             await self._client.release([job.item])
-
-    async def _release(self, job: Job, back: GiveBack) -> None:
-        await self._client.release(
-            [job.item],
-            error=back.error,
-            delay=back.delay,
-            untried=back.untried,
-            snooze=back.snooze,
-            dead=back.dead,
-            not_begun=back.not_begun,
-        )
 
     async def _end_in_flow(self, job: Job, ending: Ending, *, can_share: bool) -> None:
         if ending.is_done:
@@ -181,7 +171,7 @@ class Settler:
                 lambda: run_async(pause(self._client._session, job, ending)), for_space=values.BRIEF_PATIENCE
             )
         except Full as error:
-            back = outcome.raised(job, no_space(job.item, ending.size, error))
+            back = GiveBack(no_space(ending.size, error), untried=True, misfit="room")
         if back:
             await self.release(job, back)
 

@@ -22,13 +22,12 @@ from typing import (
     overload,
 )
 
-from .._flows import batch
+from .._flows import batch, signals
 from .._flows.inputs import Child
 from .._flows.protocols import NewChild
+from .._flows.signals import TypedSignal
 from .._flows.values import BATCH, Joined
 from .._json.hints import signature_of
-from .._json.notes import to_text
-from .._json.write import write
 from .._plain import convert, flows, pb, queues
 from .._plain.items import push
 from .._plain.status import JobStatus, look_up, status_of
@@ -75,6 +74,12 @@ class TaskOptions(ItemOptions, total=False):
     """A job is stopped after this time, and the attempt has failed. By default there is no limit."""
     max_attempts: int | None
     """The item is dead after this many attempts. A limit that was set for the queue holds too."""
+    retry_delay: Seconds | None
+    """As the queue's setting, but for this task: the delay after the first failed attempt, 1 s to 12 h."""
+    max_retry_delay: Seconds | None
+    """Likewise where the doubling stops."""
+    external: bool
+    """Another program runs it. The function only gives its types, and no worker of this app calls it."""
     cron: str | None
     """The cluster sends the task at these times, without arguments. See `Task.schedule`."""
     time_zone: str
@@ -124,6 +129,7 @@ class Task(Generic[P]):
     Attributes:
         function: The function itself.
         topics: The patterns of the topics that it handles.
+        external: Whether another program runs it.
         keep_result: For how many seconds its results are kept; 0 if they are not.
     """
 
@@ -144,6 +150,7 @@ class Task(Generic[P]):
         self.topics = [topics] if isinstance(topics, str) else list(topics)
         if self.topics:
             check_for_events(options, self.name)
+        self.external = options.get("external", False)
         self.keep_result = 0.0
         self.undoes = options.get("undoes")
         self._has_handler = options.get("on_failure") is not None
@@ -244,7 +251,17 @@ class Task(Generic[P]):
         """`status` for asyncio."""
         return await run_async(self._status(id, key))
 
-    def signal(self, job: int | str | None, name: str, value: object = None, *, request_id: str | None = None) -> bool:
+    @overload
+    def signal(
+        self, job: int | str | None, name: TypedSignal[R], value: R, *, request_id: str | None = None
+    ) -> bool: ...
+
+    @overload
+    def signal(
+        self, job: int | str | None, name: str, value: object = None, *, request_id: str | None = None
+    ) -> bool: ...
+
+    def signal(self, job: int | str | None, name: Any, value: object = None, *, request_id: str | None = None) -> bool:
         """Sends a value of up to 16 KiB to `Job.wait_for`. Returns whether that has ended a wait.
 
         `Client.send_signal` explains `request_id` and the errors. It needs the permission `signal`.
@@ -252,11 +269,22 @@ class Task(Generic[P]):
 
         Args:
             job: Its id, or its key. A job that has failed keeps the signal for its retry.
+            name: With a `TypedSignal`, a value that does not fit its type raises `TypeError`.
         """
         return run(self._signal(job, name, value, request_id))
 
+    @overload
+    async def signal_async(
+        self, job: int | str | None, name: TypedSignal[R], value: R, *, request_id: str | None = None
+    ) -> bool: ...
+
+    @overload
     async def signal_async(
         self, job: int | str | None, name: str, value: object = None, *, request_id: str | None = None
+    ) -> bool: ...
+
+    async def signal_async(
+        self, job: int | str | None, name: Any, value: object = None, *, request_id: str | None = None
     ) -> bool:
         """`signal` for asyncio."""
         return await run_async(self._signal(job, name, value, request_id))
@@ -393,9 +421,9 @@ class Task(Generic[P]):
             )
         return retried
 
-    def _signal(self, job: int | str | None, name: str, value: object, request_id: str | None) -> Steps[bool]:
+    def _signal(self, job: int | str | None, signal: Any, value: object, request_id: str | None) -> Steps[bool]:
         which = self._which(None, job) if isinstance(job, str) else self._which(job, None)
-        body = to_text(write(value)[0]).encode(errors="backslashreplace")
+        name, body = signals.encoded(signal, value)
         deliver = partial(flows.signal, self._app.client._session, self.queue, which, name, body, request_id)
         if not transaction.is_open():
             return (yield from deliver())
@@ -405,7 +433,7 @@ class Task(Generic[P]):
 
     def _cancel(self, id: int | None, key: str | None, with_children: bool) -> Steps[int]:
         if not with_children:
-            raise ValueError("children end with their parent: send work that must outlast a job as a follow-up")
+            raise ValueError("children end with their parent: send work that must outlast a job by job.send")
         try:
             return (yield from flows.cancel(self._app.client._session, self.queue, self._which(id, key)))
         except NotFound:
@@ -500,6 +528,15 @@ class Task(Generic[P]):
             return {name: value for name, value in arguments.items() if name in self._signature.parameters}
         job = next(iter(signature_of(self.function).parameters.values()))
         return {name: value for name, value in arguments.items() if name != job.name or job.kind is job.POSITIONAL_ONLY}
+
+    def _without_empty_unknown(self, arguments: dict[str, Any]) -> dict[str, Any]:
+        """A newer sender, or one in another language, writes a new field even if it does not use it."""
+        if all(value or name in self._signature.parameters for name, value in arguments.items()):
+            return arguments
+        # A decorator can take further ones.
+        _, *outer = signature_of(self.function, follow_wrapped=False).parameters
+        taken = self._taken(arguments)
+        return {name: value for name, value in arguments.items() if value or name in taken or name in outer}
 
     def _takes_any(self) -> bool:
         return any(parameter.kind is parameter.VAR_KEYWORD for parameter in self._signature.parameters.values())

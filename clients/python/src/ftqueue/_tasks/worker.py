@@ -130,8 +130,6 @@ class Worker:
         self._queues = list(queues) if chosen is None else [chosen] if isinstance(chosen, str) else list(chosen)
         if not self._tasks or not self._queues:
             raise ValueError(_NEEDS)
-        if chosen is None:
-            declared.warn_of_no_ops()
         request, stores = declared.request(self._tasks, self._queues), self._options.get("declare", True)
         self._declarer = Declarer(self._client._session, request, stores=stores)
 

@@ -65,7 +65,7 @@ def _started(task: Task, job: Job, id: str, args: Any, kwargs: Any, backend: str
     try:
         result = new_result(task, id or f"{job.item.queue}-{job.id}", args, kwargs or {}, backend)
     except TypeError as error:
-        raise unfit_arguments(job.item, str(error)) from None
+        raise unfit_arguments(str(error)) from None
     now = timezone.now()
     update_from_item(result, job.item)
     update(result, started_at=now, last_attempted_at=now)
