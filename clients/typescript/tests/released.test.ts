@@ -21,7 +21,7 @@ const REMOVED = [
   "QueueSettings.privateResults",
 ];
 /** One that a program makes by hand, as for `new JobFailed`, needs the fields that each replica sends. */
-const COMPLETED = ["Failure", "Item", "Saved"];
+const COMPLETED = ["Failure", "Item", "Saved", "SignalWait"];
 const source = fileURLToPath(new URL("..", import.meta.url));
 
 const broken = (before: Set<string>, after: Set<string>) => [...before].filter((fact) => !after.has(fact)).sort();
@@ -202,7 +202,9 @@ test("a send of the released code counts once if this code repeats it with the t
 test("the released API is kept, but for the upgrade steps", () => {
   const released = ofPackage(old);
   assert(released.has("WorkOptions.concurrency: number"));
-  const paths = broken(released, ofPackage(source)).map((fact) => /^\w+ needs only|^[\w.]+/.exec(fact)?.[0]);
+  const paths = broken(released, ofPackage(source)).map(
+    (fact) => /^\w+ needs only|(?<=^ftqueue exports (the value )?)\w+$|^(?!ftqueue )[\w.]+/.exec(fact)?.[0],
+  );
   assert.deepEqual(new Set(paths), new Set([...REMOVED, ...COMPLETED.map((name) => `${name} needs only`)]));
 });
 

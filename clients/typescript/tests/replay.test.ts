@@ -132,6 +132,20 @@ onBoth("the steps in the archive reach later runs, hooks and the failure handler
   assert.deepEqual(ran, [...Object.keys(steps), "hook of task.on_failure"]);
 });
 
+test("a job whose archive is full is dead at once, and its error names the step", async () => {
+  const { app } = newApp();
+  const fake = new Fake(app);
+  let ran = 0;
+  const task = app.task("task", async (_, job) => {
+    for (let n = 0; n < 100; n++) await job.step(`page ${n}`, () => `${++ran}`.padEnd(1_000_000));
+  });
+  const id = await task.send({});
+  await fake.run({ throwErrors: false });
+  const { state, error } = await task.status(id);
+  assert.deepEqual([state, ran], ["dead", 68], error);
+  assert.match(error, /step 'page 67'.*archive/);
+});
+
 test("a send or a spawn that begins a new checkpoint happens once, also if its request fails", async () => {
   for (const kind of ["send", "spawn"]) {
     const { app } = newApp();

@@ -18,7 +18,7 @@ const AFTER_ALL = Number.MAX_SAFE_INTEGER;
 
 export type Inputs<A> = Iterable<A> | AsyncIterable<A>;
 /** Once all children are sent, a later run compares only an array. It calls no function, and reads no iterator. */
-export type LazyInputs<A> = Inputs<A> | (() => Inputs<A> | Promise<Inputs<A>>);
+export type InputsOf<A> = () => Inputs<A> | Promise<Inputs<A>>;
 
 export interface SpawnOptions<A> extends JobOptions<A> {
   /** The most children that are live at once. Default: 10,000. */
@@ -41,7 +41,7 @@ export interface Source<A> extends Pick<SpawnOptions<A>, "window" | "results" | 
   /** The children's task, if they have one in common. */
   task?: string;
   revive?: Revive;
-  inputs: LazyInputs<A>;
+  inputs: Inputs<A> | InputsOf<A>;
   encode(input: A): Outgoing;
 }
 

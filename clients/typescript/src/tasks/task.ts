@@ -9,7 +9,7 @@ import type { Item, NewItemInput, ScheduleInput } from "../generated/api.js";
 import { type Duration, HOUR, LONGEST_DELAY, millis, millisLeft } from "../time.js";
 import { asBatch } from "./batch.js";
 import { changeFlow } from "./change.js";
-import type { Joined, JoinOptions, LazyInputs, Source, SpawnOptions } from "./children.js";
+import type { Inputs, InputsOf, Joined, JoinOptions, Source, SpawnOptions } from "./children.js";
 import { Reject } from "./endings.js";
 import { type Failure, ON_FAILURE, readFailure } from "./failure.js";
 import type { Flow } from "./flow.js";
@@ -479,7 +479,7 @@ export class Job {
   spawn<A extends object, R>(
     name: string,
     task: Task<A, R>,
-    inputs: LazyInputs<NoInfer<A>>,
+    inputs: Inputs<NoInfer<A>> | InputsOf<NoInfer<A>>,
     options: SpawnOptions<A> = {},
   ): Promise<void> {
     return this.#run.flow.children.spawn(name, this.#source(task, inputs, options));
@@ -503,7 +503,7 @@ export class Job {
   fold<A extends object, R, T>(
     name: string,
     task: Task<A, R>,
-    inputs: LazyInputs<NoInfer<A>>,
+    inputs: Inputs<NoInfer<A>> | InputsOf<NoInfer<A>>,
     initial: T,
     reduce: (value: T, result: R) => T,
     { allowFailures = false, ...options }: Omit<SpawnOptions<A>, "results"> & JoinOptions = {},
@@ -511,7 +511,7 @@ export class Job {
     return this.#run.flow.children.fold(name, this.#source(task, inputs, options), initial, reduce, allowFailures);
   }
 
-  #source<A extends object, R>(task: Task<A, R>, inputs: LazyInputs<A>, options: SpawnOptions<A>): Source<A> {
+  #source<A extends object, R>(task: Task<A, R>, inputs: Inputs<A> | InputsOf<A>, options: SpawnOptions<A>): Source<A> {
     const { window, results, siblings, ...rest } = options;
     const encode = (args: A) => task.outgoing(args, rest, true);
     return { task: task.name, revive: task.options.revive, inputs, window, results, siblings, encode };
