@@ -40,7 +40,7 @@ def drain(kind: str, postgres: Postgres, **variables: str) -> int:
 
 def jobs(client: ftqueue.Client, queue: str = "default") -> list[tuple[bool, list[Any]]]:
     """For each job, whether it is cancelled, and the values of its signals."""
-    items = [client.get_item(queue, item.id) for item in client.list_items(queue, limit=None)]
+    items = [client.get_item(queue, id=item.id) for item in client.list_items(queue, limit=None)]
     return [
         (
             item.last_error.startswith("cancelled"),
@@ -169,7 +169,7 @@ def test_a_slow_relay_does_not_reach_the_job_of_a_later_row(postgres: Postgres, 
         postgres.sql(call + SEND)
         cluster.pause(0)
         with relay(kind, postgres, "--until-empty", FTQUEUE_ENDPOINTS=slow) as late:
-            wait_for("its batch", lambda: postgres.sql("SELECT FROM ftqueue_outbox WHERE batch IS NOT NULL"))
+            wait_for("its batch", lambda: postgres.sql("SELECT id FROM ftqueue_outbox WHERE batch IS NOT NULL"))
             assert drain("program", postgres, FTQUEUE_ENDPOINTS=",".join(others)) == 0
             cluster.resume(0)
             late.ended()
