@@ -143,7 +143,7 @@ test("a job whose archive is full is dead at once, and its error names the step"
   await fake.run({ throwErrors: false });
   const { state, error } = await task.status(id);
   assert.deepEqual([state, ran], ["dead", 68], error);
-  assert.match(error, /step 'page 67'.*archive/);
+  assert.match(error, /^cannot store step 'page 67'.*exceed 64 MiB/);
 });
 
 test("a send or a spawn that begins a new checkpoint happens once, also if its request fails", async () => {
