@@ -15,8 +15,9 @@ import traceback
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from typing import Any, cast
 
-from .._flows import batch, handled, unchecked
-from .._flows.attempt import check_queues, conclude, gather, is_in_flow, leave
+from .._flows import batch, unchecked
+from .._flows.attempt import check_queues, conclude, is_in_flow, leave, needs_preparing, prepare
+from .._flows.coroutines import Root
 from .._flows.parent import Parent
 from .._flows.values import BATCH
 from .._plain.steps import Steps, run, run_async
@@ -26,26 +27,25 @@ from .exits import exit_if_forked
 from .fit import checked_event
 from .hooks import around_job, follow_up_event, has_hooks
 from .job import Job, JobStopped, Reject, Retry, Snooze
-from .misfit import OTHER_CODE, misfit, unfit_arguments
+from .misfit import OTHER_CODE, OtherCode, unfit_arguments
 from .offshoots import Offshoots, collect_in
 from .schedules import in_its_zone
 from .task import Owner, Task
-from .threads import Interrupted, Threads, raise_in
+from .threads import Threads
 from .time_limit import TimeLimit
 
 log = logging.getLogger("ftqueue")
 
 
 class Call:
-    """One call. It does nothing if `may_begin` says no. `thread` is set while a plain function runs."""
+    """One call. It does nothing if `may_begin` says no."""
 
     def __init__(self, task: Task[Any], job: Job, limit: TimeLimit | None, may_begin: Callable[[], bool]) -> None:
         self.task, self.job, self.limit, self._may_begin = task, job, limit, may_begin
-        self.offshoots = Offshoots(job.item.lease, getattr(task.function, "__module__", None) or "")
-        self.thread: threading.Thread | None = None
+        self.offshoots = Offshoots(job.item.lease)
+        # The asyncio task that awaits its function.
+        self.awaiter: asyncio.Task[Any] | None = None
         self._worker = os.getpid()
-        # The peer and the place, if the stop had to end a connection.
-        self.waited_for = ""
         # Where it was when it was stopped.
         self.traceback = ""
         self.on_return: Callable[[], None] = lambda: None
@@ -63,31 +63,19 @@ class Call:
             try:
                 rest = await threads.run(lambda: self._begin_on_thread(context))
             finally:
-                self.thread = None
+                self.offshoots.thread = None
             if rest:
                 return await asyncio.create_task(self._finish(*rest), context=context)
         except BaseException as error:  # noqa: BLE001 - not even sys.exit in a job may end the worker
             return error
         return None
 
-    def lent_threads(self) -> set[threading.Thread]:
-        """Its own thread, and those of other pools that work for it now."""
-        return self.offshoots.borrowed() | set(filter(None, [self.thread]))
-
-    def stop_thread(self, thread: threading.Thread) -> bool:
-        """Raises JobStopped in one of those, unless it has gone back to its pool."""
-        with self.offshoots.returning:
-            if is_lent := thread in self.lent_threads():
-                raise_in(thread.ident or 0, JobStopped if thread is self.thread else Interrupted)
-            return is_lent
-
     def _begin_on_thread(self, context: contextvars.Context) -> tuple[Awaitable[object], contextlib.ExitStack] | None:
-        self.thread = threading.current_thread()
+        self.offshoots.thread = threading.current_thread()
         try:
             rest = context.run(self._begin)
         finally:
-            with self.offshoots.returning:
-                self.thread = None
+            self.offshoots.thread = None
         if not rest and self.job._has_begun and not self.job._stopped:
             self.on_return()
         return rest
@@ -104,10 +92,10 @@ class Call:
             if has_hooks(task._app._hooks):
                 hooks.enter_context(around_job(task._app._hooks, job))
             arguments, jobs = hooks.enter_context(self._around_function())
-            if jobs and inspect.iscoroutinefunction(task.function):
-                return self._call_after(gather(job, jobs, arguments), arguments), hooks.pop_all()
-            if jobs:
-                run(gather(job, jobs, arguments))
+            if jobs or needs_preparing(job):
+                if inspect.iscoroutinefunction(task.function):
+                    return self._call_after(prepare(job, jobs, arguments), arguments), hooks.pop_all()
+                run(prepare(job, jobs, arguments))
             result = task.function(job, **arguments)
             if result is not None and inspect.isawaitable(result):
                 return result, hooks.pop_all()
@@ -148,8 +136,10 @@ class Call:
         return await cast(Awaitable[object], self.task.function(self.job, **arguments))
 
     async def _finish(self, work: Awaitable[object], hooks: contextlib.ExitStack) -> BaseException | None:
+        self.awaiter = asyncio.current_task()
         try:
             with hooks:
+                self.job._root = Root(work)
                 result = await (self.limit.watch(work) if self.limit else work)
                 exit_if_forked(self._worker, self.job.item.lease, None)
                 if self.limit:
@@ -181,7 +171,6 @@ def _arguments(task: Task[Any], job: Job) -> tuple[dict[str, Any], batch.Batch |
     if task._handles:
         if not job.item.failure:
             raise Reject("only the cluster can send a failure handler")
-        object.__setattr__(job.item.failure, "_steps", handled.saved_steps(job))
         given = job.item.failure, task._handles._binder.defaults | _of_the_dead(task._handles, job, plain)
         return dict(zip(task._signature.parameters, given, strict=False)), None
     if not isinstance(plain, dict):
@@ -190,16 +179,16 @@ def _arguments(task: Task[Any], job: Job) -> tuple[dict[str, Any], batch.Batch |
     if BATCH in job.item.headers and not job.item.topic:
         if batch.RESULTS not in task._signature.parameters:
             why = f"{task.name} has no parameter {batch.RESULTS!r}, so it ends no batch"
-            raise misfit(job.item, TypeError(why), OTHER_CODE)
+            raise OtherCode(TypeError(why), OTHER_CODE)
         jobs, plain = batch.read(plain)
         check_queues(task, job, jobs)
-    plain = task._taken(plain) if job.item.topic else plain
+    plain = task._taken(plain) if job.item.topic else task._without_empty_unknown(plain)
     # An event can get a new field without a change to its handlers, which can be another team's.
     read = task._codec.decode_known if job.item.topic else task._codec.decode
     try:
         return unchecked.read_arguments(read, plain, job.item), jobs
     except ValueError as error:
-        raise misfit(job.item, error, OTHER_CODE) from error.__cause__
+        raise OtherCode(error, OTHER_CODE) from error.__cause__
 
 
 def _raise_if_unfit(task: Task[Any], job: Job, arguments: dict[str, Any], raised: TypeError) -> None:
@@ -213,7 +202,7 @@ def _raise_if_unfit(task: Task[Any], job: Job, arguments: dict[str, Any], raised
     try:
         task._signature.bind(**arguments)
     except TypeError as error:
-        raise unfit_arguments(job.item, f"the arguments do not fit {task.name}: {error}") from None
+        raise unfit_arguments(f"the arguments do not fit {task.name}: {error}") from None
 
 
 def _of_the_dead(task: Task[Any], job: Job, plain: Any) -> dict[str, Any]:

@@ -1,22 +1,28 @@
-"""Runs attempts in this process, and stops them."""
+"""Runs attempts in this process, and stops them.
+
+A stop raises in the job. If the job has not ended after the grace period, it is stuck: its attempt ends all the same,
+and only the end of the process ends its work.
+"""
 
 import asyncio
 import dataclasses
 import logging
+import os
 import time
+from collections import Counter
 from collections.abc import Callable, Mapping
+from concurrent.futures import BrokenExecutor
 from typing import Any
 
 from ..errors import Error
 from ..values import Item
-from . import outcome, remains
+from . import offshoots, outcome, remains
 from .call import Call
 from .causes import free_frames, only_retries
 from .host import GRACE
 from .job import Job, JobStopped
 from .lifespan import explain_thread_error
-from .misfit import Misfit, unknown_task
-from .offshoots import follow_audit_events, follow_pools
+from .misfit import OtherCode, unknown_task
 from .outcome import GiveBack
 from .task import Task
 from .threads import Threads
@@ -28,11 +34,13 @@ log = logging.getLogger("ftqueue")
 _EXTENSIONS = 3
 # The least seconds between two looks at a limit that is paused.
 _PAUSED = 0.05
-# The share of the grace period that a stopped job's processes and connections have. In the rest, it notices their end.
+# The share of the grace period that a stopped job's command has. In the rest, the job notices its end.
 _PATIENCE = 0.8
 # The most seconds for what a failed job has left running.
 _LINGER = 60.0
-# A worker ends once jobs that do not stop have had all its slots for so many seconds.
+# A worker carries so many stuck jobs for each slot but one. The attempts of one job count for no more than that.
+_STUCK_PER_SLOT = 4
+# With more it takes no jobs. It ends once its others have, unless a stuck one ends within so many seconds.
 _HOPELESS = 30.0
 
 
@@ -44,7 +52,6 @@ class Local:
         on_limit: Gets a job with a time limit, and the seconds within which it must end; None once it has.
 
     Attributes:
-        stopping: The calls that were stopped, and have not ended.
         was_signalled: This process got a signal to stop. A terminal and systemd send that to subprocesses too.
     """
 
@@ -69,33 +76,37 @@ class Local:
         # The jobs that go on although they were stopped, and when the last one joined them.
         self._stuck: dict[asyncio.Task[None], Call] = {}
         self._last_stuck = 0.0
-        self.stopping: set[Call] = set()
         self._is_draining = False
-        follow_pools()
-        follow_audit_events()
+        offshoots.follow()
 
     def capacity(self) -> int:
         return self._concurrency
 
     def slots(self) -> int:
-        return self._concurrency - len(self._stuck)
+        if len(self._stuck) < self._concurrency:
+            return self._concurrency
+        attempts = Counter((it.job.item.queue, it.job.id) for it in self._stuck.values())
+        stuck = sum(min(count, _STUCK_PER_SLOT) for count in attempts.values())
+        return 0 if stuck > _STUCK_PER_SLOT * (self._concurrency - 1) else self._concurrency
 
     def admits(self, item: Item) -> bool:
-        return all((it.job.item.queue, it.job.id) != (item.queue, item.id) for it in self._stuck.values())
+        earlier = (it for it in self._stuck.values() if (it.job.item.queue, it.job.id) == (item.queue, item.id))
+        return not any(map(remains.goes_on, earlier))
 
     def why_not_live(self) -> str:
-        return "" if self.slots() > 0 else "all its jobs hang, and cannot be stopped"
+        """A restart must wait for the healthy jobs."""
+        return "" if self.slots() or self._running else "too many jobs hang, and cannot be stopped"
 
     def hung(self) -> list[str]:
         return [f"{call.job!r} does not stop" for call in self._stuck.values()]
 
     def check(self) -> None:
         """Raises `Error` if it can no longer work."""
-        if self.slots() <= 0 and time.monotonic() > self._last_stuck + _HOPELESS:
+        if self.why_not_live() and time.monotonic() > self._last_stuck + _HOPELESS:
             jobs = remains.listed([f"{it.job!r} in {remains.describe(it)}" for it in self._stuck.values()])
-            log.error("the worker ends, because jobs that do not stop have all its slots: %s", jobs)
+            log.error("the worker ends, because too many jobs do not stop: %s", jobs)
             remains.abandon(list(self._stuck.values()))
-            raise Error(f"jobs that do not stop have all slots of the worker: {jobs}", reason="JOBS_HANG")
+            raise Error(f"too many jobs do not stop: {jobs}", reason="JOBS_HANG")
 
     async def run(
         self,
@@ -110,7 +121,7 @@ class Local:
         job._max_attempts, job._must_leave = task.max_attempts, lambda: self._is_draining
         self._started += 1
         if not self._watcher:
-            self._watcher = Watch(self._running, self.stopping, self._concurrency, _PATIENCE * GRACE, self.has_cut)
+            self._watcher = Watch(self._running, self._concurrency)
         call = Call(task, job, self._limit_of(task, job), may_begin)
         call.on_return = on_return
         self._running.add(call)
@@ -194,59 +205,47 @@ class Local:
             return await self._stopped(call, running)
         if (error := running.result()) is not None:
             cure = explain_thread_error(call.task._app._lifespan, error)
-            after_signal = self.was_signalled and call.offshoots.has_started_a_process
+            after_signal = self.was_signalled and (
+                call.offshoots.may_have_started_a_process() or isinstance(error, BrokenExecutor)
+            )
             return await self._failed(call, self._raised(job, error, cure, after_signal=after_signal), stop)
         return None if job._has_begun else outcome.NOT_BEGUN
 
     async def _failed(self, call: Call, back: GiveBack, stop: asyncio.Future[str]) -> GiveBack:
         """Keeps the job while its work goes on, as after a timeout around `to_thread`. A retry would overlap that."""
-        if not call.offshoots.any_works():
+        if not call.offshoots.calls:
             return back
-        ending = asyncio.create_task(remains.end_of_work(call))
+        ending = asyncio.create_task(remains.end_of_calls(call))
         either: list[asyncio.Future[Any]] = [ending, stop]
         left = min(call.limit.left() + GRACE, _LINGER) if call.limit else _LINGER
         await asyncio.wait(either, timeout=left, return_when=asyncio.FIRST_COMPLETED)
         if not ending.done():
-            self._note_stopping(call, ending)
-            await self.does_not_stop(call, ending, back)
+            self._note_stuck(call, ending)
         return back
 
     async def _stopped(self, call: Call, running: asyncio.Task[BaseException | None]) -> GiveBack:
-        job, helpers = call.job, self.helpers_of(call)
-        remains.end_pools(call, helpers)
-        ending = asyncio.create_task(
-            remains.end(call, running, _PATIENCE * GRACE, helpers, lambda: len(self._running) > len(self.stopping))
-        )
-        self._note_stopping(call, ending)
+        job, command = call.job, remains.Command(call)
+        ending = asyncio.create_task(remains.end(call, running, command, _PATIENCE * GRACE, self._has_left_work))
         await asyncio.wait([ending], timeout=GRACE)
         if self._on_error and not job.cancelled:
             self._on_error(job, JobStopped(job._stopped))
-        if not ending.done():
-            await self.does_not_stop(call, ending, None)
-        await self.has_stopped(call)
-        return outcome.stopped(job, job._stopped, call.waited_for, call.traceback)
+        left = "" if ending.done() else self._note_stuck(call, ending)
+        return outcome.stopped(job, job._stopped, left, call.traceback)
 
-    def _note_stopping(self, call: Call, ending: asyncio.Task[None]) -> None:
-        self.stopping.add(call)
-        ending.add_done_callback(lambda _: self.stopping.discard(call))
+    def _has_left_work(self, call: Call) -> bool:
+        """Its subprocesses do not count, because they can be helpers that run as long as this process."""
+        return bool(call.offshoots.calls)
 
-    async def does_not_stop(self, call: Call, ending: asyncio.Task[None], failure: GiveBack | None) -> None:
-        """The job goes back to its queue when this returns. `failure` is set if the job had failed by itself."""
-        message = "%r does not stop, and keeps its slot: %s. Only `python -m ftqueue` can kill a job"
-        log.log(logging.WARNING if failure else logging.ERROR, message, call.job, remains.describe(call))
+    def _note_stuck(self, call: Call, ending: asyncio.Task[None]) -> str:
+        """Returns what still runs."""
+        log.warning("%r does not stop in process %d: %s", call.job, os.getpid(), left := remains.describe(call))
         self._stuck[ending], self._last_stuck = call, time.monotonic()
         call.job._is_stuck = True
         ending.add_done_callback(self._stuck.pop)
-
-    def helpers_of(self, call: Call) -> set[int]:
-        """The processes of a job that is being stopped which other jobs may need. A subclass can find them."""
-        return set()
-
-    async def has_stopped(self, call: Call) -> None:
-        """A subclass can look at what the stop has ended."""
-
-    def has_cut(self) -> None:
-        """A stop has ended a connection, which the application may keep for later jobs. A subclass can act on that."""
+        if call.offshoots.calls:
+            # Stuck calls must not fill the pool of the other jobs, nor hold up the end of `asyncio.run`.
+            asyncio.get_running_loop().set_default_executor(offshoots.LoopExecutor())
+        return left
 
     def _raised(self, job: Job, error: BaseException, cure: str = "", *, after_signal: bool = False) -> GiveBack:
         if cure:
@@ -254,7 +253,7 @@ class Local:
         back = outcome.raised(job, error, after_signal=after_signal)
         if cure:
             back = dataclasses.replace(back, error=f"{back.error}. {cure}")
-        if self._on_error and (isinstance(error, Misfit) or not only_retries(error)):
+        if self._on_error and (isinstance(error, OtherCode) or not only_retries(error)):
             self._on_error(job, error)
         else:
             free_frames(error)

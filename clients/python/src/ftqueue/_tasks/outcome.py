@@ -2,14 +2,16 @@
 
 import dataclasses
 import logging
+import random
+from typing import Any
 
 from .._plain.convert import seconds
 from .._plain.items import stored_error
-from ..values import Item
+from ..values import Item, Misfit
 from . import tracebacks
 from .causes import describe, leaves, longest_retry, only_retries
 from .job import Job, Refused, Reject, Retry, Snooze
-from .misfit import Misfit
+from .misfit import OtherCode
 from .options import Mistake, WrongType
 
 log = logging.getLogger("ftqueue")
@@ -23,7 +25,6 @@ _ALONE = "; it runs alone next time"
 # The cluster's own errors.
 _LEASE_ENDED = "lease ended"
 _NOT_KEPT = "the error was not kept"
-_ERROR_BYTES = 1000
 
 
 @dataclasses.dataclass(frozen=True)
@@ -43,6 +44,11 @@ class GiveBack:
     is_fault: bool = False
     not_begun: bool = False
     traceback: str = ""
+    misfit: Misfit | None = None
+
+    def arguments(self) -> dict[str, Any]:
+        names = ("misfit",) if self.misfit else ("delay", "untried", "snooze", "dead", "not_begun")
+        return {name: getattr(self, name) for name in ("error", *names)}
 
 
 NOT_BEGUN = GiveBack(untried=True, not_begun=True)
@@ -57,14 +63,29 @@ def has_single_attempt(job: Job) -> bool:
     return 1 in (job._max_attempts, job.item.max_attempts)
 
 
+def is_final(job: Job, error: BaseException) -> bool:
+    """Whether this exception would be the job's death."""
+    inner = leaves(error)
+    counts = isinstance(error, Exception) and not all(isinstance(each, Snooze) for each in inner)
+    return counts and (_rejects(job, error) or _is_last(job))
+
+
+def with_retry_delay(job: Job, back: GiveBack, first: float, longest: float, *, has_jitter: bool) -> GiveBack:
+    """The cluster's rule for the settings of a queue, with those of a task."""
+    if back.untried or back.dead or back.delay is not None:
+        return back
+    delay = max(min(first * 2 ** min(job.attempts - 1, 30), longest), first)
+    return dataclasses.replace(back, delay=delay * random.uniform(1, 1.5) if has_jitter else delay)
+
+
 def raised(job: Job, error: BaseException, *, after_signal: bool = False) -> GiveBack:
     """The job has ended with this exception."""
-    if isinstance(error, Misfit):
+    if isinstance(error, OtherCode):
         why = error.lead + str(error)
         # Only once for each item: its last error shows that this has happened before.
         level = logging.DEBUG if job.item.last_error == stored_error(why) else logging.WARNING
         log.log(level, "%r waits for another worker: %s", job, str(error))
-        return GiveBack(why, error.wait, untried=True, not_begun=not job._ending)
+        return GiveBack(why, untried=True, misfit="code")
     text, inner = describe(error), leaves(error)
     retry = longest_retry(inner)
     delay = None if retry is None or retry.delay is None else seconds(retry.delay)
@@ -76,15 +97,14 @@ def raised(job: Job, error: BaseException, *, after_signal: bool = False) -> Giv
         why = f"failed after a signal to stop, which can also end its subprocesses: {_one_line(text)}"
         return dataclasses.replace(excused(job, why), delay=delay)
     is_fault = not all(isinstance(each, Retry | Reject) for each in inner)
-    is_final = any(isinstance(each, Reject | Refused | Mistake | WrongType) for each in inner)
     level = logging.ERROR
     if only_retries(error) and not 0 < job._max_attempts <= job.attempts:
         # Error reporters make an event of each line at ERROR.
         level = logging.WARNING if _is_last(job) else logging.INFO
     trace = error if is_fault and error.__traceback__ else None
-    back = failed(job, text, is_final=is_final, level=level, trace=trace)
+    back = failed(job, text, is_final=_rejects(job, error), level=level, trace=trace)
     if job._reacts or (job._follow_up_bytes and (back.dead or _is_last(job))):
-        message = "%r has failed, so it sends no follow-up, and a retry must repeat its steps: react with on_failure"
+        message = "%r has failed, so it sends no follow-up: react with job.send, or with on_failure"
         log.warning(message, job)
     return dataclasses.replace(
         back, delay=None if back.dead else delay, is_fault=is_fault, traceback=tracebacks.text_of(error)
@@ -102,13 +122,13 @@ def failed(
     return GiveBack(why, dead=is_final or 0 < job._max_attempts <= job.attempts, is_fault=True)
 
 
-def stopped(job: Job, why: str, waited_for: str = "", traceback: str = "") -> GiveBack:
-    """The worker has stopped the job, for this reason."""
+def stopped(job: Job, why: str, left: str = "", traceback: str = "") -> GiveBack:
+    """The worker has stopped the job, for this reason. `left` names what still runs."""
     if why == CANCELLED:
         return GiveBack(why)
     if not job._has_begun:
         return NOT_BEGUN
-    text = f"{why}, while it waited for {waited_for}" if waited_for else why
+    text = f"{why}, but this still ran: {left}" if left else why
     return dataclasses.replace(excused(job, text) if why == FORCED else failed(job, text), traceback=traceback)
 
 
@@ -125,12 +145,6 @@ def ended_process(job: Job, why: str) -> GiveBack:
     return failed(job, why if _is_last(job) else why + _ALONE)
 
 
-def alone_next(back: GiveBack) -> GiveBack:
-    """The job had failed by itself, and then had to be killed with other jobs. The cause matters more than the mark."""
-    fits = len((back.error + _ALONE).encode(errors="replace")) <= _ERROR_BYTES
-    return dataclasses.replace(back, error=back.error + _ALONE) if fits and not back.dead else back
-
-
 def shared_process(job: Job, why: str, *, is_likely: bool) -> GiveBack:
     """The job's process has ended, and it may not be to blame.
 
@@ -142,6 +156,12 @@ def shared_process(job: Job, why: str, *, is_likely: bool) -> GiveBack:
         return failed(job, _INTERRUPTED + why)
     is_again = before.startswith(_INTERRUPTED) or before == _LEASE_ENDED
     return excused(job, _INTERRUPTED + why, _ALONE if is_likely or is_again else "")
+
+
+def _rejects(job: Job, error: BaseException) -> bool:
+    inner = leaves(error)
+    is_saved = any(each is it for each in inner for saved in job._final_errors for it in leaves(saved))
+    return is_saved or any(isinstance(each, Reject | Refused | Mistake | WrongType) for each in inner)
 
 
 def _is_last(job: Job) -> bool:
