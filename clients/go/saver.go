@@ -181,7 +181,7 @@ func (f *flow) keepFirst(request *api.SaveRequest, fits int, children []spawned)
 	}
 	var part bundle
 	for _, child := range children {
-		if room[child.job.Queue]--; room[child.job.Queue] < 0 {
+		if room[child.job.Queue]--; room[child.job.Queue] < 0 && part.count > 0 {
 			break
 		}
 		part.add(child.job, false)
