@@ -23,6 +23,10 @@ type runner struct {
 	Key string `json:"key"`
 }
 
+type order struct {
+	Parcel struct{ Weight int }
+}
+
 func main() {
 	client, err := ftqueue.NewClient(ftqueue.Config{})
 	if err != nil {
@@ -36,6 +40,8 @@ func main() {
 	join.Handle(worker, func(_ context.Context, _ *ftqueue.Job, args sentence) (string, error) {
 		return strings.Join(args.Results, " ") + args.End, nil
 	})
+	weigh := ftqueue.NewResultTask[order, int]("weigh", ftqueue.Queue("go"))
+	weigh.Handle(worker, func(_ context.Context, _ *ftqueue.Job, args order) (int, error) { return args.Parcel.Weight, nil })
 	baton := ftqueue.NewSignal[[]string]("baton")
 	ftqueue.NewTask[runner]("runner", ftqueue.Queue("go")).Handle(worker, func(ctx context.Context, job *ftqueue.Job, args runner) error {
 		names, err := baton.Wait(ctx, job, time.Hour)
