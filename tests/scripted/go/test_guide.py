@@ -35,33 +35,22 @@ def built(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("guide")
 
     # One program for all pages, because linking takes longer than the examples.
-    program = GO_PROGRAM.replace(
-        '"ftqueue"', '"errors"; "ftqueue"; "ftqueue/api"; "os"; "time"'
-    )
+    program = GO_PROGRAM.replace('"ftqueue"', '"errors"; "ftqueue"; "ftqueue/api"; "os"; "time"')
     # The cluster must accept what an example only declares.
-    cases = "".join(
-        f'case "{page}":\n{code}check(err)\ncheck(worker.Declare(ctx))\n'
-        for page, code in GO.items()
-    )
-    (folder / "main.go").write_text(
-        program.replace(PLACE, f"switch os.Args[1] {{\n{cases}}}")
-    )
+    cases = "".join(f'case "{page}":\n{code}check(err)\ncheck(worker.Declare(ctx))\n' for page, code in GO.items())
+    (folder / "main.go").write_text(program.replace(PLACE, f"switch os.Args[1] {{\n{cases}}}"))
     run(f"go build -o {folder}/guide {folder}/main.go", LIBRARY)
 
     (folder / "node_modules").mkdir()
     (folder / "node_modules/ftqueue").symlink_to(ROOT / "clients/typescript")
     for page, code in TS.items():
         # The cluster must accept the settings that an example only declares.
-        (folder / f"{page}.mts").write_text(
-            TS_PROGRAM.replace(PLACE, f"{code}await app.declare();")
-        )
+        (folder / f"{page}.mts").write_text(TS_PROGRAM.replace(PLACE, f"{code}await app.declare();"))
     run("tsc --strict --noEmit --skipLibCheck --module nodenext *.mts", folder)
     return folder
 
 
-COMMANDS = {f"./guide {page}": code for page, code in GO.items()} | {
-    f"node {page}.mts": code for page, code in TS.items()
-}
+COMMANDS = {f"./guide {page}": code for page, code in GO.items()} | {f"node {page}.mts": code for page, code in TS.items()}
 
 
 @pytest.mark.parametrize("command", COMMANDS)

@@ -45,9 +45,7 @@ def parent(job) -> list[str]:
 @pytest.fixture(scope="module", autouse=True)
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     go = tmp_path_factory.mktemp("go") / "worker"
-    subprocess.run(
-        ["go", "build", "-o", go, CHILDREN / "main.go"], cwd=LIBRARY, check=True
-    )
+    subprocess.run(["go", "build", "-o", go, CHILDREN / "main.go"], cwd=LIBRARY, check=True)
     with (
         Cluster(1) as cluster,
         redirect_apps(cluster.client(timeout=30)),
@@ -57,9 +55,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
         yield cluster
 
 
-def test_a_python_parent_gets_the_results_of_children_in_go_and_typescript(
-    cluster: Cluster,
-) -> None:
+def test_a_python_parent_gets_the_results_of_children_in_go_and_typescript(cluster: Cluster) -> None:
     id = parent.send()
 
     def has_ended() -> bool:
@@ -67,9 +63,7 @@ def test_a_python_parent_gets_the_results_of_children_in_go_and_typescript(
         return parent.status(id).state in ("done", "dead")
 
     wait_for("the parent", has_ended)
-    assert parent.result(id) == [word.upper() for word in WORDS] + [
-        word[::-1] for word in WORDS
-    ]
+    assert parent.result(id) == [word.upper() for word in WORDS] + [word[::-1] for word in WORDS]
 
 
 def test_python_sends_a_batch_that_go_runs_with_children_in_typescript() -> None:
@@ -87,16 +81,12 @@ def arrival(job, at: datetime, id: int, tags: set[str]) -> None:
     arrived.append((at, id, tags))
 
 
-def test_dates_and_integers_cross_between_python_and_typescript(
-    cluster: Cluster,
-) -> None:
+def test_dates_and_integers_cross_between_python_and_typescript(cluster: Cluster) -> None:
     at = datetime(2001, 9, 9, 1, 46, 40, tzinfo=UTC)
     for id in (7, 2**63):
         assert later.result(later.send(at, id), timeout=90) is None
     cluster.run(app, queues=["python"])
-    assert sorted(arrived) == [
-        (at + timedelta(seconds=1), id + 1, {"a"}) for id in (7, 2**63)
-    ]
+    assert sorted(arrived) == [(at + timedelta(seconds=1), id + 1, {"a"}) for id in (7, 2**63)]
 
 
 @app.task(keep_result=3600)
@@ -140,9 +130,7 @@ def order(job) -> list[int]:
     return list(job.join())
 
 
-def test_go_ignores_an_unknown_field_that_is_empty_or_has_its_default(
-    cluster: Cluster,
-) -> None:
+def test_go_ignores_an_unknown_field_that_is_empty_or_has_its_default(cluster: Cluster) -> None:
     id = order.send()
 
     def has_ended() -> bool:
@@ -153,10 +141,5 @@ def test_go_ignores_an_unknown_field_that_is_empty_or_has_its_default(
     assert order.result(id) == [3]
 
     client = cluster.client()
-    for field, id in {
-        "gift": weigh.send(Parcel(3), True),
-        "carrier": weigh.send(Parcel(3, "ship"), False),
-    }.items():
-        assert f'unknown field "{field}"' in wait_for(
-            "the misfit", lambda id=id: client.get_item("go", id=id).last_error
-        )
+    for field, id in {"gift": weigh.send(Parcel(3), True), "carrier": weigh.send(Parcel(3, "ship"), False)}.items():
+        assert f'unknown field "{field}"' in wait_for("the misfit", lambda id=id: client.get_item("go", id=id).last_error)

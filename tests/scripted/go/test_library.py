@@ -15,12 +15,7 @@ LIBRARY = ROOT / "clients/go"
 
 def run(script: str, folder: Path, **variables: str) -> str:
     ran = subprocess.run(
-        ["sh", "-ec", script],
-        cwd=folder,
-        env=os.environ | variables,
-        capture_output=True,
-        text=True,
-        check=False,
+        ["sh", "-ec", script], cwd=folder, env=os.environ | variables, capture_output=True, text=True, check=False
     )
     if ran.returncode:
         pytest.fail(f"{script}\n{ran.stdout}{ran.stderr}", pytrace=False)
@@ -28,18 +23,11 @@ def run(script: str, folder: Path, **variables: str) -> str:
 
 
 def blocks(language: str) -> list[str]:
-    return re.findall(
-        rf"^```{language}\n(.*?)^```$",
-        (LIBRARY / "README.md").read_text(),
-        re.MULTILINE | re.DOTALL,
-    )
+    return re.findall(rf"^```{language}\n(.*?)^```$", (LIBRARY / "README.md").read_text(), re.MULTILINE | re.DOTALL)
 
 
 def test_format() -> None:
-    assert (
-        run("gofmt -d clients/go examples/go tests/scripted/go tests/released", ROOT)
-        == ""
-    )
+    assert run("gofmt -d clients/go examples/go tests/scripted/go tests/released", ROOT) == ""
 
 
 @pytest.mark.parametrize("source", ["./...", "../../examples/go/reports/main.go"])
@@ -50,24 +38,12 @@ def test_linters(source: str) -> None:
 
 def test_with_the_race_detector() -> None:
     with Cluster(1) as cluster:
-        run(
-            "go test -race -vet=off -count=1 ./...",
-            LIBRARY,
-            FTQ_TEST_ENDPOINT=cluster.endpoints[0],
-        )
+        run("go test -race -vet=off -count=1 ./...", LIBRARY, FTQ_TEST_ENDPOINT=cluster.endpoints[0])
 
 
-def test_the_readme_installs_the_last_commit_and_works_on_a_secured_cluster(
-    tmp_path: Path,
-) -> None:
-    run(
-        "git init -q --bare git.example.com/ftqueue.git; mkdir shop shop/tour", tmp_path
-    )
-    run(
-        'git -C */ftqueue.git fetch -q --depth 1 "file://$ROOT" HEAD:refs/heads/main',
-        tmp_path,
-        ROOT=str(ROOT),
-    )
+def test_the_readme_installs_the_last_commit_and_works_on_a_secured_cluster(tmp_path: Path) -> None:
+    run("git init -q --bare git.example.com/ftqueue.git; mkdir shop shop/tour", tmp_path)
+    run('git -C */ftqueue.git fetch -q --depth 1 "file://$ROOT" HEAD:refs/heads/main', tmp_path, ROOT=str(ROOT))
     shop = tmp_path / "shop"
     # Each URL leads into the folder, so nothing leaves this machine.
     variables = {
@@ -88,9 +64,7 @@ def test_the_readme_installs_the_last_commit_and_works_on_a_secured_cluster(
     tour = first.replace("check(worker.RunUntilSignal(ctx))", "".join(rest))
     (shop / "main.go").write_text(first)
     (shop / "main_test.go").write_text(test)
-    (shop / "tour/main.go").write_text(
-        tour.replace('"ftqueue"', '"errors"; "ftqueue"; "ftqueue/api"; "time"')
-    )
+    (shop / "tour/main.go").write_text(tour.replace('"ftqueue"', '"errors"; "ftqueue"; "ftqueue/api"; "time"'))
     run("go test -vet=off .; go build -o bin/ ./...", shop, **variables)
 
     with Cluster(3, secure=True) as cluster:
@@ -101,9 +75,5 @@ def test_the_readme_installs_the_last_commit_and_works_on_a_secured_cluster(
         assert list(cluster.client().list_items("default")) == []
         promised = re.findall(r"fmt\.Println.* // (.*)", tour)
         printed = run("bin/tour", shop, **cluster.environment).splitlines()
-        assert sorted(
-            line for line in printed if not line.startswith("mail")
-        ) == sorted(promised)
-        assert "CREDENTIALS_MISSING" in run(
-            "! bin/shop 2>&1", shop, **cluster.environment | {"FTQUEUE_TOKEN_FILE": ""}
-        )
+        assert sorted(line for line in printed if not line.startswith("mail")) == sorted(promised)
+        assert "CREDENTIALS_MISSING" in run("! bin/shop 2>&1", shop, **cluster.environment | {"FTQUEUE_TOKEN_FILE": ""})

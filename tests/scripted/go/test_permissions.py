@@ -22,56 +22,32 @@ class Guarded(Cluster):
 
     def grant(self, permissions: str) -> Path:
         def section(name: str) -> str:
-            digest = hashlib.sha256(
-                (self.folder / name).read_bytes().strip()
-            ).hexdigest()
+            digest = hashlib.sha256((self.folder / name).read_bytes().strip()).hexdigest()
             return f'[callers.{name}]\ntokens = ["sha256:{digest}"]\n'
 
         draft = self.folder / "draft"
-        draft.write_text(
-            f"{section('admin')}admin = true\n{section('parent')}{permissions}"
-        )
+        draft.write_text(f"{section('admin')}admin = true\n{section('parent')}{permissions}")
         return draft.replace(self.folder / "callers.toml")
 
     def worker(self, program: Path, caller: str, queue: str) -> Program:
-        return Program(
-            [program],
-            **self.environment
-            | {"FTQUEUE_TOKEN_FILE": str(self.folder / caller), "ONLY_QUEUE": queue},
-        )
+        return Program([program], **self.environment | {"FTQUEUE_TOKEN_FILE": str(self.folder / caller), "ONLY_QUEUE": queue})
 
 
-def test_a_parent_waits_only_if_it_needs_results(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_parent_waits_only_if_it_needs_results(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     sample = tmp_path / "sample"
     run(f"go build -o {sample} ./internal/sample", LIBRARY)
     monkeypatch.chdir(tmp_path)
     family = {"task": "square", "queue": "other", "count": 2, "window": 10, "rounds": 1}
-    with (
-        Guarded(1) as cluster,
-        cluster.worker(sample, "parent", "jobs"),
-        cluster.worker(sample, "admin", "other"),
-    ):
+    with Guarded(1) as cluster, cluster.worker(sample, "parent", "jobs"), cluster.worker(sample, "admin", "other"):
         client = cluster.client()
-        [reader] = client.push(
-            "jobs", [ftqueue.NewItem(json.dumps(family), headers={"task": "parent"})]
-        )
+        [reader] = client.push("jobs", [ftqueue.NewItem(json.dumps(family), headers={"task": "parent"})])
         client.push("jobs", [ftqueue.NewItem("{}", headers={"task": "forget"})])
 
         def left() -> list[ftqueue.Item]:
             return list(client.list_items("jobs"))
 
-        wait_for(
-            "the refusal",
-            lambda: (
-                [(job.id, bool(job.last_error)) for job in left()] == [(reader, True)]
-            ),
-        )
-        wait_for(
-            "the wait",
-            lambda: [(job.state, job.attempts) for job in left()] == [("delayed", 0)],
-        )
+        wait_for("the refusal", lambda: [(job.id, bool(job.last_error)) for job in left()] == [(reader, True)])
+        wait_for("the wait", lambda: [(job.state, job.attempts) for job in left()] == [("delayed", 0)])
         assert "RIGHT_MISSING" in left()[0].last_error
         cluster.grant(f'{STARTS}read = ["other"]\n')
         wait_for("the parent's end", lambda: not left())

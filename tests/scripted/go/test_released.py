@@ -40,10 +40,7 @@ const Limit = 2
 
 
 def broken(before: Path, after: Path) -> list[str]:
-    old, new = (
-        set(run(f"go run {Path(__file__).parent}/names/main.go", each).splitlines())
-        for each in (before, after)
-    )
+    old, new = (set(run(f"go run {Path(__file__).parent}/names/main.go", each).splitlines()) for each in (before, after))
     assert old
     return sorted(old - new)
 
@@ -51,10 +48,7 @@ def broken(before: Path, after: Path) -> list[str]:
 @pytest.fixture(scope="module")
 def released(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("released")
-    run(
-        f"git archive --output {folder}/go.tar {COMMIT}:clients/go; tar -xf {folder}/go.tar -C {folder}",
-        ROOT,
-    )
+    run(f"git archive --output {folder}/go.tar {COMMIT}:clients/go; tar -xf {folder}/go.tar -C {folder}", ROOT)
     return folder
 
 
@@ -62,33 +56,22 @@ def test_the_released_api_is_kept(released: Path) -> None:
     assert broken(released, LIBRARY) == REMOVED
 
 
-def test_workers_of_both_releases_share_flows_and_repeat_no_step(
-    released: Path, tmp_path: Path
-) -> None:
+def test_workers_of_both_releases_share_flows_and_repeat_no_step(released: Path, tmp_path: Path) -> None:
     for name, module in {"old": released, "new": LIBRARY}.items():
-        run(
-            f"go build -o {tmp_path}/{name} {Path(__file__).parent}/mixed/main.go",
-            module,
-        )
+        run(f"go build -o {tmp_path}/{name} {Path(__file__).parent}/mixed/main.go", module)
     with Cluster(1) as cluster:
         client = cluster.client()
 
         def work(program: str, queue: str, timeout: str = "1h") -> list[str]:
-            return run(
-                f"./{program} {queue} {timeout}", tmp_path, **cluster.environment
-            ).split()
+            return run(f"./{program} {queue} {timeout}", tmp_path, **cluster.environment).split()
 
         def send(queue: str, size: int) -> int:
-            return client.push(
-                queue, [NewItem(json.dumps({"Size": size}), headers={"task": "order"})]
-            )[0]
+            return client.push(queue, [NewItem(json.dumps({"Size": size}), headers={"task": "order"})])[0]
 
         def old_worker_leaves_it(queue: str, id: int) -> None:
             client.send_signal(queue, id, "paid", "true")
             assert work("old", queue) == []
-            assert client.get_item(queue, id=id).last_error.startswith(
-                "waits for a worker with other code"
-            )
+            assert client.get_item(queue, id=id).last_error.startswith("waits for a worker with other code")
             client.change_items(queue, "retry_now", [id])
 
         for first, second in ("old", "new"), ("new", "old"):
@@ -104,13 +87,7 @@ def test_workers_of_both_releases_share_flows_and_repeat_no_step(
 
         # A retry takes back the timeout. The old worker must not die of it again.
         id = send("retried", 10)
-        wait_for(
-            "the timeout",
-            lambda: (
-                not work("new", "retried", "0s")
-                and client.get_item("retried", id=id).state == "dead"
-            ),
-        )
+        wait_for("the timeout", lambda: not work("new", "retried", "0s") and client.get_item("retried", id=id).state == "dead")
         client.retry_items("retried")
         assert work("new", "retried") == []
         old_worker_leaves_it("retried", id)
@@ -120,10 +97,7 @@ def test_workers_of_both_releases_share_flows_and_repeat_no_step(
 class Restored(Cluster):
     def start(self, replica: int, *flags: str) -> None:
         name = ("--cluster-name", "restored")
-        run(
-            f"{self.program} restore {STORED}/all.backup --id {replica} --data replica-{replica} {' '.join(name)}",
-            self.folder,
-        )
+        run(f"{self.program} restore {STORED}/all.backup --id {replica} --data replica-{replica} {' '.join(name)}", self.folder)
         super().start(replica, *name, *flags)
 
 

@@ -22,10 +22,7 @@ SPANS = [
 
 
 def hooks(language: str) -> str:
-    [code] = re.findall(
-        rf"(?ms)^```{language}\n(.*?)^```$",
-        (ROOT / "docs/guide/tracing.md").read_text(),
-    )
+    [code] = re.findall(rf"(?ms)^```{language}\n(.*?)^```$", (ROOT / "docs/guide/tracing.md").read_text())
     return code
 
 
@@ -43,10 +40,7 @@ def test_go_with_the_sdk_of_opentelemetry(tmp_path: Path) -> None:
         for file in list(modules[name].rglob("go.mod")):
             file.unlink()
         (modules[name] / "go.mod").write_text(f"module {name}\ngo 1.17\n")
-    lines = "".join(
-        f"require {name} v0.0.0\nreplace {name} => {folder}\n"
-        for name, folder in modules.items()
-    )
+    lines = "".join(f"require {name} v0.0.0\nreplace {name} => {folder}\n" for name, folder in modules.items())
     (tmp_path / "go.mod").write_text(f"module shop\ngo 1.26\n{lines}")
     (tmp_path / "hooks.go").write_text(hooks("go"))
     shutil.copy(PROGRAMS / "main.go", tmp_path)
