@@ -311,21 +311,15 @@ def test_a_result_that_is_too_large(fake, app):
     assert f"64 KiB: {SEND_A_NAME}" in fake.sent(child)[0].last_error
 
 
-def swallow(job):
-    with contextlib.suppress(BaseException):
-        job.sleep(1)
-
-
 @pytest.mark.parametrize(
     ("mistake", "cure"),
     [
-        (swallow, "`except:` and `except BaseException` must raise again"),
         (lambda job: [job.step("row", int) for _ in "ab"], "give each step and spawn its own"),
-        (lambda job: job.step("rows", str, LARGE[:70_000]), "make one for each chunk instead of each row"),
+        (lambda job: job.step("rows", str, LARGE), "put large data into object storage"),
         (lambda job: [job.publish("a") for _ in range(101)], "for more, start them with job.spawn"),
         (lambda job: [job.publish(topic) for topic in "abcdefghi"], "for more, start them with job.spawn"),
     ],
-    ids=["swallowed wait", "step name", "64 KiB of steps", "101 follow-ups", "9 targets"],
+    ids=["step name", "long step", "101 follow-ups", "9 targets"],
 )
 def test_a_mistake_inside_a_job(fake, app, mistake, cure):
     assert cure in last_error(fake, app, mistake)

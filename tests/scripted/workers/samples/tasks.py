@@ -1,6 +1,5 @@
 """The Python sample, for both `python -m ftqueue tasks` and `python tasks.py`."""
 
-import contextlib
 import functools
 import json
 import logging
