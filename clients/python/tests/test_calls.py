@@ -21,6 +21,8 @@ def test_both_clients_have_every_call_of_both_services():
     assert len(calls) >= 23
     calls.remove("ChangeFlow")
     calls.remove("CheckRelease")
+    # `change_items` makes this call.
+    calls.remove("ChangeJobs")
     # An app makes this call.
     calls.remove("Declare")
     for call in [*calls, "CancelFlow", "RetryFlow"]:

@@ -178,7 +178,8 @@ def test_a_question_says_what_the_server_leaves_out(alone, page):
     expect(page.locator("dialog .warning")).to_contain_text("This leaves out 1 failure handler")
     press(page, "Cancel them")
     expect(page.locator("#notice")).to_contain_text("Cancelled 1 job. This leaves out 1 failure handler")
-    assert alone.counts("orders") == {"ready": 1, "dead": 2}
+    # The cancelled job has got a handler too.
+    assert alone.counts("orders") == {"ready": 2, "dead": 2}
 
 
 def test_a_send_replaces_a_waiting_item_or_names_the_holder_of_its_key(alone, page):

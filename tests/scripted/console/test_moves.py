@@ -121,6 +121,7 @@ def test_a_button_leaves_the_dead_letters_that_its_page_does_not_show(alone, pag
     page.goto(alone.url("#/queues/failed?state=dead"))
     agree(page, "Retry these…", "Retry", "Retried 1 job.")
     page.goto(alone.url("#/queues/mail?state=dead"))
+    expect(page.locator(".crumbs")).to_have_text("Queues / mail")
     agree(cells(page, "errors", "no route"), "Retry…", "Retry", "Retried 3 jobs.")
     for button, verb, ids, notice in [("Remove these…", "Remove", [1, 2], "2 jobs"), ("Purge…", "Purge", [3], "1 job")]:
         alone.call("ChangeItems", queue="mail", action="ACTION_CANCEL", ids=ids)
