@@ -212,6 +212,29 @@ func (c Client) FindItems(ctx context.Context, request FindItemsRequest) (*FindI
 	return invoke[FindItemsResponse](ctx, c, call)
 }
 
+// Retries, cancels, removes or moves the jobs of a filter, also as dead letters. Their descendants follow in all queues.
+// Repeat it with its next_page_token until that is empty. The last response says what it has done, and what it has left out.
+//
+// It needs the permission `manage`, and for a move those of MoveItems. A filter on more than states, key and cause needs `read`.
+//
+// Errors: NOT_FOUND (reason QUEUE_NOT_FOUND), those of MoveItems, and those of every call. What earlier calls did stays.
+func (c Client) ChangeJobs(ctx context.Context, request ChangeJobsRequest) (*ChangeJobsResponse, error) {
+	call := Call{Path: "/ftqueue.v1.Queues/ChangeJobs", Request: &request, Repeatable: false}
+	if isSet(request.PageToken) {
+		call.Repeatable = true
+	}
+	if isSet(request.DryRun) {
+		call.Repeatable = true
+	}
+	if request.Change == 4 {
+		call.Repeatable = true
+	}
+	if request.Change == 3 {
+		call.Repeatable = true
+	}
+	return invoke[ChangeJobsResponse](ctx, c, call)
+}
+
 // Retries, cancels or removes up to 1,000 items, such as those that FindItems gave.
 //
 // Errors: NOT_FOUND (reason QUEUE_NOT_FOUND), and those of every call.
@@ -2026,6 +2049,148 @@ type GroupPlace struct {
 	Behind uint64 `wire:"1"`
 	// Among equals in that, the lowest one is first.
 	Turn uint64 `wire:"2"`
+}
+
+// The request of ChangeJobs. It takes no job that is sent after its first call. A retry takes none that has run since.
+type ChangeJobsRequest struct {
+	// The queue's name.
+	Queue string `wire:"1"`
+	// What is done.
+	Change Change `wire:"2"`
+	// Which jobs; all that the change applies to if it is not set. One that takes dead jobs also takes the queue's dead letters.
+	Filter *ItemFilter `wire:"3"`
+	// Instead of a filter: up to 10,000 ids. A job keeps its id as a dead letter.
+	IDs []uint64 `wire:"4"`
+	// Changes nothing, and tells what the same request would find and leave out.
+	DryRun bool `wire:"5"`
+	// The next_page_token of the call before, or the start_token of a dry run; empty for the first call. All else must stay.
+	PageToken string `wire:"6"`
+	// For a move: the queue that gets the jobs. If empty, each dead letter goes back to its source, which is a retry.
+	ToQueue string `wire:"7"`
+	// For a retry or a move back: how jobs with saved work go on.
+	Mode RetryMode `wire:"8"`
+	// For a retry: leaves out cancelled and expired jobs, even if ids or a key name them.
+	FailedOnly bool `wire:"9"`
+	// For a retry or a cancel: counts the descendants. If ids or a key name a live job, a retry takes its failed descendants.
+	WithDescendants bool `wire:"10"`
+	// Takes no dead letters for dead jobs.
+	WithoutLetters bool `wire:"11"`
+	// The most jobs that it takes, by rising id; all if not set. To make that exact across failovers, begin with a dry run.
+	Limit uint64 `wire:"12"`
+}
+
+// What is done to the jobs.
+type Change int32
+
+const (
+	// No change is given.
+	ChangeUnspecified Change = 0
+	// Dead jobs return, each with its whole flow, and dead letters go back. A cancelled or expired job returns only if
+	// its id, its key or its cause is given.
+	ChangeRetry Change = 1
+	// The same, and delayed jobs become ready at once.
+	ChangeRetryNow Change = 2
+	// Jobs become dead. Without states, ids or a key, it takes the live ones. A filter takes failure handlers only by their task.
+	ChangeCancel Change = 3
+	// Jobs are removed. Without a filter or ids, that frees the keys of Policy.key_window too.
+	ChangeRemove Change = 4
+	// Ready and delayed jobs go to to_queue, as many as fit. See MoveItems.
+	ChangeMove Change = 5
+)
+
+// String returns the value as a word, or as a number if it is of a newer release.
+func (v Change) String() string {
+	return word(v, map[Change]string{0: "unspecified", 1: "retry", 2: "retry_now", 3: "cancel", 4: "remove", 5: "move"})
+}
+
+// LogValue gives a log in JSON the word too.
+func (v Change) LogValue() slog.Value {
+	return slog.StringValue(v.String())
+}
+
+// The response of ChangeJobs. All its counts include the calls before, apart from one whose response was lost.
+type ChangeJobsResponse struct {
+	// How many jobs the change applies to.
+	Found uint64 `wire:"1"`
+	// How many of them have changed.
+	Changed uint64 `wire:"2"`
+	// What it has not changed, and why: one entry for each reason.
+	LeftOut []LeftOut `wire:"3"`
+	// How many jobs a retry leaves dead.
+	Skipped uint64 `wire:"4"`
+	// Why: one entry for each reason.
+	LeftDead []LeftDead `wire:"5"`
+	// For the next call; empty if all is done.
+	NextPageToken string `wire:"6"`
+	// Only in a dry run: as the page_token of the real request, it leaves out the jobs that have come since.
+	StartToken string `wire:"7"`
+	// How many of those found have started children.
+	Parents uint64 `wire:"8"`
+	// With with_descendants: how many change with them, counted up to about 100,000 for each.
+	Descendants uint64 `wire:"9"`
+	// For CHANGE_RETRY_NOW: how many of those found sleep. Nothing undoes the end of a sleep.
+	Sleeping uint64 `wire:"10"`
+	// For a filter with a key: up to 8 tasks or topics whose jobs it has found. Each has its own keys, so ask before you change
+	// those of several. Without the permission `read`, each has a number instead of its name.
+	KeyOwners []string `wire:"11"`
+	// How many keys a removal of all jobs has freed; not set if the queue has no key window.
+	FreedKeys *uint64 `wire:"12"`
+	// The place of its last step in the order of all calls, from 1.
+	Sequence uint64 `wire:"13"`
+}
+
+// Jobs that ChangeJobs has not changed, although its caller may mean them.
+type LeftOut struct {
+	// Why.
+	Why Why `wire:"1"`
+	// How many jobs.
+	Count uint64 `wire:"2"`
+	// For people: the count, the reason and the cure, in one line in which names are escaped.
+	Message string `wire:"3"`
+}
+
+// Why.
+type Why int32
+
+const (
+	// It is never sent.
+	WhyUnspecified Why = 0
+	// They were cancelled, and the retry does not ask for that.
+	WhyCancelled Why = 1
+	// Likewise, they have expired.
+	WhyExpired Why = 2
+	// The filter is on the error, and a full memory has dropped theirs.
+	WhyErrorNotKept Why = 3
+	// They are failure handlers, and the cancel does not name their task.
+	WhyHandler Why = 4
+	// They wait for children, a signal or another job.
+	WhyWaiting Why = 5
+	// They are parents or children, which never move.
+	WhyInFlow Why = 6
+	// They are no dead letters, so they cannot go back.
+	WhyNoSource Why = 7
+	// No job has their id, or the change does not apply to their state.
+	WhyNoSuchJob Why = 8
+	// They were found, but the change had no effect on them.
+	WhyUnchanged Why = 9
+	// They are dead letters or descendants in a queue for which the caller lacks a permission.
+	WhyNotAllowed Why = 10
+	// The dead-letter queue is missing, or the caller cannot read it. The count is 0.
+	WhyLettersHidden Why = 11
+	// They are descendants that were removed, so no retry brings them back.
+	WhyRemoved Why = 12
+	// They are removed, but stay visible as dead until they are settled.
+	WhySettling Why = 13
+)
+
+// String returns the value as a word, or as a number if it is of a newer release.
+func (v Why) String() string {
+	return word(v, map[Why]string{0: "unspecified", 1: "cancelled", 2: "expired", 3: "error_not_kept", 4: "handler", 5: "waiting", 6: "in_flow", 7: "no_source", 8: "no_such_job", 9: "unchanged", 10: "not_allowed", 11: "letters_hidden", 12: "removed", 13: "settling"})
+}
+
+// LogValue gives a log in JSON the word too.
+func (v Why) LogValue() slog.Value {
+	return slog.StringValue(v.String())
 }
 
 // The request of ChangeItems. An item that is gone, or that does not meet the conditions, is left out.

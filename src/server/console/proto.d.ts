@@ -1,26 +1,27 @@
 // Generated from proto/ by clients/python/tools/generate.py. Do not edit.
 
 declare namespace Queues {
-  interface Responses { Push: PushResponse; Publish: PublishResponse; Commit: CommitResponse; Receive: ReceiveResponse; Ack: AckResponse; Renew: RenewResponse; CheckLeases: CheckLeasesResponse; Release: ReleaseResponse; AddTracebacks: AddTracebacksResponse; Save: SaveResponse; ListResults: ListResultsResponse; SendSignal: SendSignalResponse; ChangeFlow: ChangeFlowResponse; SetQueue: SetQueueResponse; GetQueue: GetQueueResponse; DeleteQueue: DeleteQueueResponse; ListQueues: ListQueuesResponse; ListItems: ListItemsResponse; GetJob: GetJobResponse; GetItem: GetItemResponse; FindItems: FindItemsResponse; ChangeItems: ChangeItemsResponse; GetKey: GetKeyResponse; FreeKey: FreeKeyResponse; RemoveItems: RemoveItemsResponse; RetryItems: RetryItemsResponse; MoveItems: MoveItemsResponse; MoveItemsById: MoveItemsByIdResponse; SetSchedule: SetScheduleResponse; DeleteSchedule: DeleteScheduleResponse; ListSchedules: ListSchedulesResponse; Subscribe: SubscribeResponse; Unsubscribe: UnsubscribeResponse; ListSubscriptions: ListSubscriptionsResponse; Declare: DeclareResponse; CheckRelease: CheckReleaseResponse }
+  interface Responses { Push: PushResponse; Publish: PublishResponse; Commit: CommitResponse; Receive: ReceiveResponse; Ack: AckResponse; Renew: RenewResponse; CheckLeases: CheckLeasesResponse; Release: ReleaseResponse; AddTracebacks: AddTracebacksResponse; Save: SaveResponse; ReadArchive: ReadArchiveResponse; ListResults: ListResultsResponse; SendSignal: SendSignalResponse; ChangeFlow: ChangeFlowResponse; SetQueue: SetQueueResponse; GetQueue: GetQueueResponse; DeleteQueue: DeleteQueueResponse; ListQueues: ListQueuesResponse; ListItems: ListItemsResponse; GetJob: GetJobResponse; GetItem: GetItemResponse; FindItems: FindItemsResponse; ChangeJobs: ChangeJobsResponse; ChangeItems: ChangeItemsResponse; GetKey: GetKeyResponse; FreeKey: FreeKeyResponse; RemoveItems: RemoveItemsResponse; RetryItems: RetryItemsResponse; MoveItems: MoveItemsResponse; MoveItemsById: MoveItemsByIdResponse; SetSchedule: SetScheduleResponse; DeleteSchedule: DeleteScheduleResponse; ListSchedules: ListSchedulesResponse; Subscribe: SubscribeResponse; Unsubscribe: UnsubscribeResponse; ListSubscriptions: ListSubscriptionsResponse; Declare: DeclareResponse; CheckRelease: CheckReleaseResponse }
   interface PushResponse { ids: [string, ...string[]]; sequence?: string; duplicate?: boolean }
   interface PublishResponse { stored?: number; sequence?: string; duplicate?: boolean; dropped?: number }
   interface CommitResponse { skipped?: number; duplicate?: boolean; sequence?: string; ids?: string[]; stored?: number; dropped?: number }
   interface ReceiveResponse { items?: Item[]; sequence?: string; lost?: string[]; acksDone?: boolean }
   interface Item { id: string; lease?: string; queue?: string; body?: string; text?: string; headers?: Record<string, string>; attempts?: number; lastError?: string; timeLeft?: string; pushTime?: string; state: string; bodyLost?: boolean; group?: string; dueTime?: string; priority?: number; key?: string; replace?: boolean; expireTime?: string; worker?: string; waitsFor?: string; topic?: string; firstTime?: string; source?: Source; moveTime?: string; suspect?: boolean; maxAttempts?: number; task?: string; saved?: Saved; child?: boolean; parent?: JobId; failure?: Failure; keyScope?: string; removeTime?: string; handler?: string; outdated?: boolean }
   interface Source { queue: string; id: string; attempts?: number }
-  interface Saved { version?: string; checkpoint?: string; progress?: Progress; children?: Children; wait?: string; signals?: Signal[]; waitFor?: SignalWait }
+  interface Saved { version?: string; checkpoint?: string; progress?: Progress; children?: Children; wait?: string; signals?: Signal[]; waitFor?: SignalWait; archiveBytes?: string }
   interface Progress { done?: string; total?: string }
   interface Children { live?: string; done?: string; dead?: string; removed?: string; skipped?: string }
   interface Signal { number: string; name: string; body?: string; sender?: string; sendTime?: string }
-  interface SignalWait { name?: string; timeout?: string; endTime?: string; state?: string }
+  interface SignalWait { name?: string; timeout?: string; endTime?: string; state?: string; otherNames?: string[] }
   interface JobId { queue: string; id: string }
-  interface Failure { queue?: string; id?: string; task?: string; cause?: string; error?: string; attempts?: number; key?: string; checkpoint?: string }
+  interface Failure { queue?: string; id?: string; task?: string; cause?: string; error?: string; attempts?: number; key?: string; checkpoint?: string; archiveBytes?: string }
   interface AckResponse { lost?: string[]; sequence?: string; duplicate?: boolean }
   interface RenewResponse { lost?: string[]; sequence?: string }
   interface CheckLeasesResponse { cancelled?: string[]; lost?: string[] }
   interface ReleaseResponse { lost?: string[]; sequence?: string }
   interface AddTracebacksResponse { sequence?: string }
   interface SaveResponse { children?: Children; sequence?: string; duplicate?: boolean; waits?: boolean }
+  interface ReadArchiveResponse { data?: string; sequence?: string }
   interface ListResultsResponse { results?: ChildResult[]; more?: boolean; children?: Children; sequence?: string; firstFailure?: Failure; verdict?: Verdict }
   interface ChildResult { number: string; body?: string; bodyLost?: boolean }
   interface Verdict { bad?: string; skipped?: string; failed?: string; excused?: string; error?: string }
@@ -41,6 +42,8 @@ declare namespace Queues {
   interface GetItemResponse { item: Item; sequence?: string }
   interface FindItemsResponse { items?: Item[]; nextPageToken?: string; sequence?: string; ids?: string[]; nextLease?: string; places?: GroupPlace[] }
   interface GroupPlace { behind?: string; turn?: string }
+  interface ChangeJobsResponse { found?: string; changed?: string; leftOut?: LeftOut[]; skipped?: string; leftDead?: LeftDead[]; nextPageToken?: string; startToken?: string; parents?: string; descendants?: string; sleeping?: string; keyOwners?: string[]; freedKeys?: string; sequence?: string }
+  interface LeftOut { why: string; count?: string; message: string }
   interface ChangeItemsResponse { changed?: number; sequence?: string; skipped?: number; leftDead?: LeftDead[] }
   interface GetKeyResponse { taken?: boolean; sequence?: string; holder?: string; keptFor?: string }
   interface FreeKeyResponse { freed?: boolean; sequence?: string; count?: number }
@@ -50,7 +53,7 @@ declare namespace Queues {
   interface MoveItemsByIdResponse { moved?: number; sequence?: string; skipped?: number; leftDead?: LeftDead[] }
   interface SetScheduleResponse { schedule?: Schedule; sequence?: string }
   interface Schedule { queue?: string; name: string; cron: string; timeZone?: string; item?: NewItem; nextTime?: string; lastTime?: string; skipped?: string; lastSkippedTime?: string }
-  interface NewItem { body?: string; text?: string; headers?: Record<string, string>; group?: string; delay?: string; dueTime?: string; priority?: number; key?: string; ttl?: string; replace?: boolean; keyScope?: string; maxAge?: string; keepKey?: string; keyWindow?: string; onFailure?: boolean }
+  interface NewItem { body?: string; text?: string; headers?: Record<string, string>; group?: string; delay?: string; dueTime?: string; priority?: number; key?: string; ttl?: string; replace?: boolean; keyScope?: string; maxAge?: string; keepKey?: string; keyWindow?: string; onFailure?: boolean; maxDelay?: string }
   interface DeleteScheduleResponse { sequence?: string }
   interface ListSchedulesResponse { schedules?: Schedule[]; nextPageToken?: string; sequence?: string }
   interface SubscribeResponse { created?: boolean; sequence?: string; warning?: string }

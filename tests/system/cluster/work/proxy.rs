@@ -36,7 +36,7 @@ pub(crate) enum Mode {
     HoldsReceives,
     /// It tells `held` of the first `ChangeItems`, and passes that on once the test tells `answers`.
     HoldsChanges,
-    /// After the first `ChangeItems`, 100 items of the queue `q` die before the caller gets its answer.
+    /// After the first `ChangeJobs` that retries jobs of the queue `q`, 100 of them die again, and its answer is lost.
     KillsFirstRetried,
 }
 
@@ -126,11 +126,18 @@ fn refusal(code: Code, reason: &str, message: &str) -> Status {
     Status::with_error_details(code, message, details)
 }
 
-async fn kill_hundred(mut replica: QueuesClient<Channel>) -> Result<(), Status> {
+/// It does nothing while no job is ready, or once the queue has delivered more than 2,150.
+async fn kill_hundred(mut replica: QueuesClient<Channel>) -> Result<bool, Status> {
+    let find = FindItemsRequest { queue: "q".into(), ids_only: true, ..Default::default() };
+    let next_lease = replica.find_items(find).await?.into_inner().next_lease;
+    let queue = replica.get_queue(GetQueueRequest { queue: "q".into() }).await?.into_inner().queue;
+    if queue.is_none_or(|it| it.ready == 0) || next_lease > 2_151 {
+        return Ok(false);
+    }
     let receive = ReceiveRequest { queues: vec!["q".into()], max_items: 100, ..Default::default() };
     let leases =
         replica.receive(receive).await?.get_ref().items.iter().map(|it| it.lease).collect();
-    replica.release(ReleaseRequest { leases, dead: true, ..Default::default() }).await.map(drop)
+    replica.release(ReleaseRequest { leases, dead: true, ..Default::default() }).await.map(|_| true)
 }
 
 macro_rules! service {
@@ -145,8 +152,8 @@ macro_rules! service {
                     self.answers.notified().await;
                 }
                 let answer = replica.$method(request.into_inner()).await;
-                if self.mode == Mode::KillsFirstRetried && is_first_change {
-                    kill_hundred(replica).await?;
+                if self.mode == Mode::KillsFirstRetried && stringify!($method) == "change_jobs" && kill_hundred(replica).await? {
+                    return Err(Status::unavailable("the answer is lost"));
                 }
                 if self.mode == Mode::LosesAll(stringify!($method))
                     || self.mode == Mode::LosesFirst(stringify!($method)) && self.count(stringify!($method)) == 1
@@ -208,6 +215,8 @@ service! {
     list_results ListResultsRequest ListResultsResponse,
     send_signal SendSignalRequest SendSignalResponse,
     change_flow ChangeFlowRequest ChangeFlowResponse,
+    change_jobs ChangeJobsRequest ChangeJobsResponse,
+    read_archive ReadArchiveRequest ReadArchiveResponse,
     add_tracebacks AddTracebacksRequest AddTracebacksResponse,
     free_key FreeKeyRequest FreeKeyResponse,
     publish PublishRequest PublishResponse,

@@ -30,7 +30,7 @@ fn count(cluster: &Cluster, state: &str) -> u64 {
 }
 
 #[tokio::test]
-async fn retry_leaves_items_that_die_again_while_it_runs() {
+async fn retry_leaves_items_that_die_again_while_its_answer_is_lost() {
     let (cluster, leases) = with_leases(2_150).await;
     for some in leases.chunks(100) {
         ok(&cluster, &with_numbers(&["release", "--dead"], some));
@@ -38,7 +38,7 @@ async fn retry_leaves_items_that_die_again_while_it_runs() {
     let proxy = Proxy::start(&cluster, Mode::KillsFirstRetried).await;
     let mut retry = command(&cluster, &["retry", "q", "--endpoints", &proxy.address.to_string()]);
     let output = tokio::task::spawn_blocking(move || retry.output()).await.unwrap().unwrap();
-    assert_eq!(String::from_utf8_lossy(&output.stdout), "retried 2150 jobs of q\n", "{output:?}");
+    assert!(output.status.success(), "{output:?}");
     assert_eq!([count(&cluster, "ready"), count(&cluster, "dead")], [2_050, 100]);
 }
 
