@@ -123,6 +123,9 @@ func (c Client) ListResults(ctx context.Context, request ListResultsRequest) (*L
 // RESOURCE_EXHAUSTED (reasons SIGNALS_FULL, ITEMS_FULL), and those of every call.
 func (c Client) SendSignal(ctx context.Context, request SendSignalRequest) (*SendSignalResponse, error) {
 	call := Call{Path: "/ftqueue.v1.Queues/SendSignal", Request: &request, Repeatable: false}
+	if isSet(request.DryRun) {
+		call.Repeatable = true
+	}
 	if isSet(request.OneTimeName) {
 		call.Repeatable = true
 	}
@@ -135,6 +138,9 @@ func (c Client) SendSignal(ctx context.Context, request SendSignalRequest) (*Sen
 // Errors: NOT_FOUND (reasons QUEUE_NOT_FOUND, ITEM_NOT_FOUND), and those of every call.
 func (c Client) ChangeFlow(ctx context.Context, request ChangeFlowRequest) (*ChangeFlowResponse, error) {
 	call := Call{Path: "/ftqueue.v1.Queues/ChangeFlow", Request: &request, Repeatable: false}
+	if isSet(request.DryRun) {
+		call.Repeatable = true
+	}
 	if isSet(request.PageToken) {
 		call.Repeatable = true
 	}
@@ -1475,6 +1481,8 @@ type SendSignalRequest struct {
 	Task string `wire:"9"`
 	// With key and key_scope: up to 200 patterns of topics. Their events are found too, whatever their scopes.
 	Topics []string `wire:"10"`
+	// Sends nothing, and only gives the id of the job that would get the signal.
+	DryRun bool `wire:"11"`
 }
 
 // The response of SendSignal.
@@ -1507,6 +1515,8 @@ type ChangeFlowRequest struct {
 	Task string `wire:"7"`
 	// With key and key_scope: up to 200 patterns of topics. Their events are found too, whatever their scopes.
 	Topics []string `wire:"8"`
+	// Changes nothing, and only gives the ids of the jobs that it would take.
+	DryRun bool `wire:"9"`
 }
 
 // What is done to the flow.
@@ -1553,6 +1563,8 @@ type ChangeFlowResponse struct {
 	Skipped uint64 `wire:"7"`
 	// Why jobs were skipped: one entry for each reason.
 	LeftDead *[]LeftDead `wire:"8"`
+	// Only in a dry run: the ids, newest first. A dead letter has the one with which it died.
+	IDs *[]uint64 `wire:"9"`
 }
 
 // Jobs that a retry leaves dead for one reason.
@@ -2059,11 +2071,12 @@ type ChangeJobsRequest struct {
 	Change Change `wire:"2"`
 	// Which jobs; all that the change applies to if it is not set. One that takes dead jobs also takes the queue's dead letters.
 	Filter *ItemFilter `wire:"3"`
-	// Instead of a filter: up to 10,000 ids. A job keeps its id as a dead letter.
+	// Only the jobs with these ids: up to 10,000. A job keeps its id as a dead letter. The filter can then have only states.
 	IDs []uint64 `wire:"4"`
 	// Changes nothing, and tells what the same request would find and leave out.
 	DryRun bool `wire:"5"`
-	// The next_page_token of the call before, or the start_token of a dry run; empty for the first call. All else must stay.
+	// The next_page_token of the call before, or the start_token of a dry run; empty for the first call. The request
+	// must still mean the same jobs.
 	PageToken string `wire:"6"`
 	// For a move: the queue that gets the jobs. If empty, each dead letter goes back to its source, which is a retry.
 	ToQueue string `wire:"7"`
@@ -2075,7 +2088,7 @@ type ChangeJobsRequest struct {
 	WithDescendants bool `wire:"10"`
 	// Takes no dead letters for dead jobs.
 	WithoutLetters bool `wire:"11"`
-	// The most jobs that it takes, by rising id; all if not set. To make that exact across failovers, begin with a dry run.
+	// The most jobs that it changes, by rising id; all if not set. To make that exact across failovers, begin with a dry run.
 	Limit uint64 `wire:"12"`
 }
 
@@ -2131,12 +2144,14 @@ type ChangeJobsResponse struct {
 	// For CHANGE_RETRY_NOW: how many of those found sleep. Nothing undoes the end of a sleep.
 	Sleeping uint64 `wire:"10"`
 	// For a filter with a key: up to 8 tasks or topics whose jobs it has found. Each has its own keys, so ask before you change
-	// those of several. Without the permission `read`, each has a number instead of its name.
+	// those of several. Without the permission `read`, each job counts as that of another, with a made-up name.
 	KeyOwners []string `wire:"11"`
 	// How many keys a removal of all jobs has freed; not set if the queue has no key window.
 	FreedKeys *uint64 `wire:"12"`
 	// The place of its last step in the order of all calls, from 1.
 	Sequence uint64 `wire:"13"`
+	// How many of those found are dead letters that it takes for dead jobs.
+	Letters uint64 `wire:"14"`
 }
 
 // Jobs that ChangeJobs has not changed, although its caller may mean them.

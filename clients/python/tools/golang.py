@@ -27,6 +27,7 @@ _ENUM_PREFIXES = {
 }
 # Released programs can compare these fields' structs with ==, which a slice would forbid.
 _BEHIND_POINTERS = {
+    "ftqueue.v1.ChangeFlowResponse.ids",
     "ftqueue.v1.ChangeFlowResponse.left_dead",
     "ftqueue.v1.ChangeItemsResponse.left_dead",
     "ftqueue.v1.Failure.checkpoint",

@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use super::table::{Change, Claim, Row};
 use crate::client::{CallError, Client, FlowAction, NewSignal};
-use crate::net::proto::item::State;
-use crate::net::proto::{FindItemsRequest, GetJobRequest, ItemFilter};
+use crate::net::proto::change_flow_request::{Action, By};
+use crate::net::proto::{ChangeFlowRequest, SendSignalRequest, send_signal_request};
 
 /// The first byte of its item. No protobuf message begins with it, so no relay takes the row for a job.
 const MARK: u8 = 0;
@@ -59,7 +59,9 @@ impl Control {
         let why = error.to_string();
         match error.reason() {
             "SIGNALS_FULL" if row.refusals < MAX_REFUSALS => (Change::Dissolve(why), Some(error)),
-            "SIGNALS_FULL" | "JOB_DEAD" => (Change::SetDead(vec![row.id], why), None),
+            "SIGNALS_FULL" | "JOB_DEAD" | "KEY_AMBIGUOUS" => {
+                (Change::SetDead(vec![row.id], why), None)
+            }
             _ if is_gone(&error) || is_invalid(&error) => {
                 (Change::SetDead(vec![row.id], why), None)
             }
@@ -98,40 +100,42 @@ impl Control {
         Ok(Change::Delete { refused: None })
     }
 
-    /// For a signal, the oldest live job, or else the newest. For a cancel all, newest first, or a successor could begin.
+    /// The jobs that a call by key would reach now. For a cancel the newest comes first, or a successor could begin.
     async fn find(&self, client: &Client, queue: &str) -> Result<Vec<u64>, CallError> {
-        let is_signal = self.call == Call::Signal;
-        let filter = Some(ItemFilter { key: self.key.clone(), ..Default::default() });
-        let mut search = FindItemsRequest { queue: queue.into(), filter, ..Default::default() };
-        let mut ids = Vec::new();
-        loop {
-            let page = client.call(search.clone()).await.typed(Some)?.answer;
-            for job in page.items {
-                if self.key_scope.is_empty() || ["", &self.key_scope].contains(&&*job.key_scope) {
-                    if !is_signal {
-                        ids.push(job.id);
-                    } else if job.state() != State::Dead {
-                        return Ok(vec![job.id]);
-                    }
-                }
-            }
-            search.page_token = page.next_page_token;
-            if search.page_token.is_empty() {
-                break;
-            }
-        }
-        // This one also finds an event or a dead letter.
-        let newest = GetJobRequest {
-            queue: queue.into(),
-            key: self.key.clone(),
-            key_scope: self.key_scope.clone(),
-            topics: self.topics.clone().unwrap_or_default(),
-            ..Default::default()
-        };
-        let newest = client.call(newest).await.typed(Some)?.answer;
-        ids.extend(newest.item.map(|_| newest.id).filter(|id| !ids.contains(id)));
-        ids.sort_unstable_by(|one, other| other.cmp(one));
-        Ok(ids)
+        let (queue, key, key_scope) = (queue.to_owned(), self.key.clone(), self.key_scope.clone());
+        let (topics, dry_run) = (self.topics.clone().unwrap_or_default(), true);
+        Ok(if self.call == Call::Signal {
+            let (by, name) =
+                (Some(send_signal_request::By::Key(key)), self.name.clone().unwrap_or_default());
+            vec![
+                client
+                    .read(SendSignalRequest {
+                        queue,
+                        by,
+                        name,
+                        key_scope,
+                        topics,
+                        dry_run,
+                        ..Default::default()
+                    })
+                    .await?
+                    .id,
+            ]
+        } else {
+            let (by, action) = (Some(By::Key(key)), Action::Cancel.into());
+            client
+                .read(ChangeFlowRequest {
+                    queue,
+                    by,
+                    action,
+                    key_scope,
+                    topics,
+                    dry_run,
+                    ..Default::default()
+                })
+                .await?
+                .ids
+        })
     }
 
     fn with(self, ids: Vec<u64>, once: &str) -> Change {

@@ -26,7 +26,7 @@ declare namespace Queues {
   interface ChildResult { number: string; body?: string; bodyLost?: boolean }
   interface Verdict { bad?: string; skipped?: string; failed?: string; excused?: string; error?: string }
   interface SendSignalResponse { id: string; endedWait?: boolean; sequence?: string; duplicate?: boolean }
-  interface ChangeFlowResponse { jobs?: string; descendants?: string; unreached?: string; gone?: string; nextPageToken?: string; sequence?: string; skipped?: string; leftDead?: LeftDead[] }
+  interface ChangeFlowResponse { jobs?: string; descendants?: string; unreached?: string; gone?: string; nextPageToken?: string; sequence?: string; skipped?: string; leftDead?: LeftDead[]; ids?: string[] }
   interface LeftDead { reason?: string; count?: number; id?: string; message?: string }
   interface SetQueueResponse { queue: Queue; sequence?: string }
   interface Queue { name: string; queueId?: string; paused?: boolean; leaseDuration?: string; maxAttempts?: number; ready?: string; leased?: string; delayed?: string; dead?: string; policy?: Policy; bytes?: string; annotations?: Record<string, string>; children?: string; waitingParents?: string; waitingForSignals?: string; onFailure?: string[]; overrides?: Overrides; taskAttempts?: Record<string, number>; defaultAttempts?: boolean; undoes?: Record<string, boolean> }
@@ -42,7 +42,7 @@ declare namespace Queues {
   interface GetItemResponse { item: Item; sequence?: string }
   interface FindItemsResponse { items?: Item[]; nextPageToken?: string; sequence?: string; ids?: string[]; nextLease?: string; places?: GroupPlace[] }
   interface GroupPlace { behind?: string; turn?: string }
-  interface ChangeJobsResponse { found?: string; changed?: string; leftOut?: LeftOut[]; skipped?: string; leftDead?: LeftDead[]; nextPageToken?: string; startToken?: string; parents?: string; descendants?: string; sleeping?: string; keyOwners?: string[]; freedKeys?: string; sequence?: string }
+  interface ChangeJobsResponse { found?: string; changed?: string; leftOut?: LeftOut[]; skipped?: string; leftDead?: LeftDead[]; nextPageToken?: string; startToken?: string; parents?: string; descendants?: string; sleeping?: string; keyOwners?: string[]; freedKeys?: string; sequence?: string; letters?: string }
   interface LeftOut { why: string; count?: string; message: string }
   interface ChangeItemsResponse { changed?: number; sequence?: string; skipped?: number; leftDead?: LeftDead[] }
   interface GetKeyResponse { taken?: boolean; sequence?: string; holder?: string; keptFor?: string }

@@ -1,9 +1,10 @@
 //! `ChangeJobs` as a generated client calls it. The other tests here reach it through the commands.
 
 use ftqueue::testing::proto::change_jobs_request::Change;
+use ftqueue::testing::proto::item::State;
 use ftqueue::testing::proto::left_out::Why;
 use ftqueue::testing::proto::queues_client::QueuesClient;
-use ftqueue::testing::proto::{ChangeJobsRequest, ChangeJobsResponse};
+use ftqueue::testing::proto::{ChangeJobsRequest, ChangeJobsResponse, ItemFilter};
 use tonic::Code;
 
 use super::*;
@@ -82,8 +83,7 @@ async fn a_request_that_could_change_more_than_it_names_is_refused() {
     let cluster = Cluster::start_with(1, &[QUICK]).await;
     ok(&cluster, &words("send q a"));
     let mut client = QueuesClient::new(cluster.replicas[0].channel().await);
-    let filter =
-        Some(ftqueue::testing::proto::ItemFilter { states: vec![77], ..Default::default() });
+    let filter = Some(ItemFilter { states: vec![77], ..Default::default() });
     for wrong in [
         request(Change::Unspecified),
         ChangeJobsRequest { change: 77, ..request(Change::Remove) },
@@ -102,4 +102,37 @@ async fn a_request_that_could_change_more_than_it_names_is_refused() {
         last_page(&cluster, ChangeJobsRequest { ids: vec![0, 9], ..request(Change::Remove) }).await;
     assert_eq!((done.changed, left_out(&done)), (0, vec![(Why::NoSuchJob, 2)]));
     assert_eq!(bodies(&cluster, "q"), serde_json::json!(["a"]));
+}
+
+#[tokio::test]
+async fn a_cancel_of_running_jobs_spares_those_that_begin_after_its_dry_run() {
+    let cluster = Cluster::start_with(1, &[QUICK]).await;
+    let client = client_of(&cluster);
+    send(&client, "q", (0..5).map(|it| NewJob::new(it.to_string()))).await;
+    take(&client, "q", "w", 1).await;
+    let filter = Some(ItemFilter { states: vec![State::Leased.into()], ..Default::default() });
+    let cancel = ChangeJobsRequest { filter, ..request(Change::Cancel) };
+    let dry = last_page(&cluster, ChangeJobsRequest { dry_run: true, ..cancel.clone() }).await;
+    take(&client, "q", "w", 4).await;
+    let done =
+        last_page(&cluster, ChangeJobsRequest { page_token: dry.start_token, ..cancel }).await;
+    assert_eq!(
+        (dry.found, done.changed, bodies(&cluster, "q --state dead")),
+        (1, 1, serde_json::json!(["0"]))
+    );
+}
+
+#[tokio::test]
+async fn letters_that_cannot_go_back_do_not_use_up_a_limit() {
+    let cluster = Cluster::start_with(1, &[QUICK]).await;
+    let client = client_of(&cluster);
+    ok(&cluster, &words("set failed --create"));
+    for queue in ["gone", "q"] {
+        ok(&cluster, &["set", queue, "--create", "--dead-queue", "failed"]);
+        send(&client, queue, (0..3).map(|it| NewJob::new(it.to_string()))).await;
+        bury(&client, queue, 3, "503").await;
+    }
+    ok(&cluster, &words("delete gone --yes"));
+    assert_eq!(said(&cluster, "move failed --back --limit 2").0, "moved 2 jobs of failed back\n");
+    assert_eq!(bodies(&cluster, "q"), serde_json::json!(["0", "1"]));
 }

@@ -237,6 +237,7 @@ export interface SendSignalRequest {
   keyScope?: string;
   task?: string;
   topics?: string[];
+  dryRun?: boolean;
 }
 
 export interface ChangeFlowRequest {
@@ -248,6 +249,7 @@ export interface ChangeFlowRequest {
   keyScope?: string;
   task?: string;
   topics?: string[];
+  dryRun?: boolean;
 }
 
 export interface SetQueueRequest {
@@ -871,6 +873,7 @@ export interface ChangeFlowResponse {
   sequence: bigint;
   skipped: bigint;
   leftDead: LeftDead[];
+  ids: bigint[];
 }
 
 export interface LeftDead {
@@ -1014,6 +1017,7 @@ export interface ChangeJobsResponse {
   keyOwners: string[];
   freedKeys?: bigint;
   sequence: bigint;
+  letters: bigint;
 }
 
 export interface LeftOut {

@@ -191,7 +191,8 @@ impl Life {
             flags(reader)?;
         let [is_flawed, has_just_spawned, has_flaws, has_first_id, has_age, gives_up, has_label] =
             flags(reader)?;
-        let kinds = usize::try_from(reader.varint()?).ok().filter(|it| it >> 12 == 0).ok_or(WRONG)?;
+        let kinds =
+            usize::try_from(reader.varint()?).ok().filter(|it| it >> 12 == 0).ok_or(WRONG)?;
         let mut number = |follows: bool| follows.then(|| reader.varint()).transpose();
         let life = Self {
             has_turn,

@@ -130,12 +130,17 @@ impl<'a> Changes<'a> {
 
     /// Checks the permission and the level, and brings the replica up to date. It leaves no line in the audit log.
     pub(super) async fn probe(&mut self, queue: &Name) -> Result<(), Status> {
-        let (queue, action): (Box<str>, _) = (queue.to_string().into(), ItemAction::Resume);
-        let change = JobOp::Change { queue: queue.clone(), action, selection: chosen(vec![0]) };
-        if self.is_held() {
+        match self.is_held() {
             // This is refused, and says why.
-            return self.order(change).await.map(drop);
+            true => self.change(queue, ItemAction::Resume, chosen(vec![0])).await.map(drop),
+            false => self.look_at(queue).await,
         }
+    }
+
+    /// The same at any level.
+    pub(super) async fn look_at(&mut self, queue: &Name) -> Result<(), Status> {
+        let (queue, action): (Box<str>, _) = (queue.to_string().into(), ItemAction::Cancel);
+        let change = JobOp::Change { queue: queue.clone(), action, selection: chosen(vec![0]) };
         self.service.executor.require(&self.call, change.into())?;
         self.catch_up(queue).await
     }

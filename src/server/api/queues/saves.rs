@@ -1,6 +1,7 @@
 //! The calls `Save` and `ReadArchive`.
 
 use tonic::{Code, Request, Response, Status};
+use tonic_types::StatusExt as _;
 
 use super::answered::{Answered, unanswerable};
 use super::memory::Reservation;
@@ -30,7 +31,12 @@ impl QueuesService {
             && status.code() == Code::ResourceExhausted
         {
             // The checkpoint counts the children, so only the job can save fewer of them.
-            let fits = self.executor.replica().read(move |it| it.children_that_fit(&save)).await;
+            // Only the state machine's refusals have a place in the order. It knows nothing of disks or of load.
+            let is_its = status
+                .get_details_error_info()
+                .is_some_and(|it| it.metadata.contains_key("sequence"));
+            let count = self.executor.replica().read(move |it| it.children_that_fit(&save));
+            let fits = if is_its { count.await } else { Ok(0) };
             *status = with_metadata(status, "fits", fits.unwrap_or(0).to_string());
         }
         let Answered { done, sequence, .. } =

@@ -5,6 +5,7 @@ use tonic::Status;
 use super::QueuesService;
 use super::answered::{Answered, unanswerable};
 use super::request::Check;
+use super::retries::Changes;
 use super::scopes::is_of_task;
 use super::times::{length, now, time, timestamp, until};
 use crate::core::jobs::queue::Queues;
@@ -34,6 +35,7 @@ impl QueuesService {
             key_scope,
             task,
             topics,
+            dry_run,
         } = request;
         let (mut check, unnamed) = (Check::default(), call.clone());
         if let Some(name) = check.one_time_name(one_time_name, false) {
@@ -64,10 +66,24 @@ impl QueuesService {
             let mut is_its = self.has_task(&queue, &by, &task).await?;
             if is_its.is_none() {
                 // No job has the id 0. This brings the replica up to date.
-                self.executor.execute(unnamed, to(By::Id(0)).into()).await?;
+                self.executor.execute(unnamed.clone(), to(By::Id(0)).into()).await?;
                 is_its = self.has_task(&queue, &by, &task).await?;
             }
             by = if is_its == Some(false) { By::Id(0) } else { by };
+        }
+        if dry_run {
+            check.finish().map_err(Failure::Invalid)?;
+            self.executor.require(&unnamed, to(by.clone()).into())?;
+            let mut changes = Changes::new(self, unnamed);
+            changes.catch_up(queue.clone()).await?;
+            let (found, sequence) =
+                (changes.read(move |it| it.target_of_signal(&queue, &by)).await?, changes.sequence);
+            let (.., id) = found.map_err(|rejection| Failure::Rejected {
+                rejection,
+                sequence,
+                duplicate: false,
+            })?;
+            return Ok(SendSignalResponse { id, sequence, ..Default::default() });
         }
         let Answered { done, sequence, duplicate, .. } = self.execute(call, check, to(by)).await?;
         let JobReply::Signalled(id, ended_wait) = done else { unanswerable(&done) };

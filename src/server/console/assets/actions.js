@@ -1,7 +1,7 @@
 // Actions on a queue, an item or a key. Those that destroy ask first. bulk.js has the actions on a filter, and
 // flow-actions.js the retry and the cancel of a job.
 
-import { call, getItem, STATES, stateName, stateOf } from "./api.js";
+import { call, STATES, stateName, stateOf } from "./api.js";
 import { CHANGES } from "./bulk.js";
 import { askAndChange, carryOut, dryRun, sum, UNSEEN } from "./change.js";
 import { announce, ask, failure, meanwhile } from "./dialog.js";
@@ -66,10 +66,9 @@ export function removeItem(queue, item) {
  */
 export function runNow(queue, id) {
   atOnce(async () => {
-    // This change also retries a dead job. The look spares one that is dead by now, and the token one that runs after the look.
-    const plan = await dryRun({ ...forJob(CHANGES.runNow, queue, id), failedOnly: true }, UNSEEN);
-    const item = plan.dry.found && (await getItem(queue, { id }));
-    if (!item || stateOf(item) !== "delayed") return `Job ${id} no longer waits for a time.`;
+    // Without the state, this change would also retry a job that is dead by now.
+    const plan = await dryRun({ ...forJob(CHANGES.runNow, queue, id), filter: { states: [stateName("delayed")] } }, UNSEEN);
+    if (!plan.dry.found) return `Job ${id} no longer waits for a time.`;
     return carryOut(CHANGES.runNow.done, [plan], UNSEEN);
   });
 }

@@ -39,18 +39,18 @@ function requestOf(queue, reach, filter) {
  */
 export async function retryAll(queue, reach, filter) {
   const found = await meanwhile("Counting the jobs", async (progress) => {
-    /** @type {(cause: Filter["cause"], where?: Reach) => ReturnType<typeof dryRun>} */
-    const plan = (cause, where = reach) => dryRun(requestOf(queue, where, { ...filter, cause }), progress);
+    /** @type {(cause: Filter["cause"]) => ReturnType<typeof dryRun>} */
+    const plan = (cause) => dryRun(requestOf(queue, reach, { ...filter, cause }), progress);
     const choices = { cancelled: await plan("cancelled"), expired: await plan("expired") };
-    return { choices, failed: await plan("failed"), own: reach === "all" ? await plan("failed", "dead") : undefined };
+    return { choices, failed: await plan("failed") };
   });
   if (!found) return;
-  const { failed, own } = found;
+  const { failed } = found;
   const choices = Object.entries(found.choices).filter(([, { dry }]) => dry.found);
   const [amount, said] = [sum([failed.dry], "found"), remarks([failed.dry])];
   if (amount === 0 && choices.length === 0) return announce(["There are no such jobs to retry.", said]);
 
-  const letters = reach === "dead" ? 0 : Math.max(amount - sum([own?.dry], "found"), 0);
+  const letters = reach === "letters" ? amount : Number(failed.dry.letters ?? 0);
   const noun = letters === 0 ? "dead job" : letters === amount ? "dead letter" : "failed job";
   // The user who presses the button of the group `cancelled` has chosen these.
   const checked = amount === 0 && filter.pattern !== undefined;

@@ -8,7 +8,7 @@ import contextlib
 import json
 from typing import Any
 
-from .._plain import flows, pb, queues
+from .._plain import flows, pb
 from .._plain.session import Session
 from .._plain.steps import Steps
 from ..errors import NotFound
@@ -53,18 +53,8 @@ def step(session: Session, row: Row, fields: Fields) -> Steps[bytes | None]:
 
 
 def _find(session: Session, queue: str, fields: Fields) -> Steps[list[int]]:
-    """For a signal, the oldest live job, or else the newest. For a cancel all, newest first, or a successor could begin."""
-    key, scope, is_signal = fields["key"], fields["key_scope"], fields["call"] == "signal"
-    search = pb.FindItemsRequest(queue=queue, filter={"key": key})
-    found = yield from queues.list_pages(session, "FindItems", search, None, lambda page: page.items)
-    jobs = [job for job in found if not scope or job.key_scope in ("", scope)]
-    ids = [job.id for job in jobs if not is_signal or job.state != job.STATE_DEAD]
-    if is_signal and ids:
-        return ids[:1]
-    # This one also finds an event or a dead letter.
-    request = pb.GetJobRequest(queue=queue, key=key, key_scope=scope, topics=fields.get("topics"))
-    if (newest := (yield from session.call("GetJob", request))).HasField("item"):
-        ids.append(newest.id)
-    if not ids:
-        raise NotFound(f"no job of {scope} has the key {key}", reason="ITEM_NOT_FOUND", outcome="executed")
-    return sorted(set(ids), reverse=True)
+    """The jobs that a call by key would reach now. For a cancel the newest comes first, or a successor could begin."""
+    job: Fields = {"queue": queue, "dry_run": True} | {name: fields.get(name) for name in ("key", "key_scope", "topics")}
+    if fields["call"] == "signal":
+        return [(yield from session.call("SendSignal", pb.SendSignalRequest(name=fields["name"], **job))).id]
+    return [*(yield from session.call("ChangeFlow", pb.ChangeFlowRequest(action="ACTION_CANCEL", **job))).ids]

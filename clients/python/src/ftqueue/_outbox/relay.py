@@ -180,7 +180,7 @@ class Relay:
             is_full = error.reason == "SIGNALS_FULL" and row.refusals >= control.MAX_REFUSALS
             if isinstance(error, NotFound) and fields["call"] == "cancel":
                 self._table.delete(row.batch)
-            elif isinstance(error, NotFound) or error.reason == "JOB_DEAD" or is_full:
+            elif isinstance(error, NotFound) or error.reason in ("JOB_DEAD", "KEY_AMBIGUOUS") or is_full:
                 self._set_dead([row], str(error))
             else:
                 self._failed([row], pace, error)

@@ -1177,7 +1177,7 @@ class ListResultsResponse(_message.Message):
     def __init__(self, results: _Optional[_Iterable[_Union[ChildResult, _Mapping]]] = ..., more: _Optional[bool] = ..., children: _Optional[_Union[Children, _Mapping]] = ..., sequence: _Optional[int] = ..., first_failure: _Optional[_Union[Failure, _Mapping]] = ..., verdict: _Optional[_Union[Verdict, _Mapping]] = ...) -> None: ...
 
 class SendSignalRequest(_message.Message):
-    __slots__ = ("queue", "id", "key", "name", "body", "text", "one_time_name", "key_scope", "task", "topics")
+    __slots__ = ("queue", "id", "key", "name", "body", "text", "one_time_name", "key_scope", "task", "topics", "dry_run")
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
@@ -1188,6 +1188,7 @@ class SendSignalRequest(_message.Message):
     KEY_SCOPE_FIELD_NUMBER: _ClassVar[int]
     TASK_FIELD_NUMBER: _ClassVar[int]
     TOPICS_FIELD_NUMBER: _ClassVar[int]
+    DRY_RUN_FIELD_NUMBER: _ClassVar[int]
     queue: str
     id: int
     key: str
@@ -1198,7 +1199,8 @@ class SendSignalRequest(_message.Message):
     key_scope: str
     task: str
     topics: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, queue: _Optional[str] = ..., id: _Optional[int] = ..., key: _Optional[str] = ..., name: _Optional[str] = ..., body: _Optional[bytes] = ..., text: _Optional[str] = ..., one_time_name: _Optional[str] = ..., key_scope: _Optional[str] = ..., task: _Optional[str] = ..., topics: _Optional[_Iterable[str]] = ...) -> None: ...
+    dry_run: bool
+    def __init__(self, queue: _Optional[str] = ..., id: _Optional[int] = ..., key: _Optional[str] = ..., name: _Optional[str] = ..., body: _Optional[bytes] = ..., text: _Optional[str] = ..., one_time_name: _Optional[str] = ..., key_scope: _Optional[str] = ..., task: _Optional[str] = ..., topics: _Optional[_Iterable[str]] = ..., dry_run: _Optional[bool] = ...) -> None: ...
 
 class SendSignalResponse(_message.Message):
     __slots__ = ("id", "ended_wait", "sequence", "duplicate")
@@ -1213,7 +1215,7 @@ class SendSignalResponse(_message.Message):
     def __init__(self, id: _Optional[int] = ..., ended_wait: _Optional[bool] = ..., sequence: _Optional[int] = ..., duplicate: _Optional[bool] = ...) -> None: ...
 
 class ChangeFlowRequest(_message.Message):
-    __slots__ = ("queue", "id", "key", "action", "page_token", "key_scope", "task", "topics")
+    __slots__ = ("queue", "id", "key", "action", "page_token", "key_scope", "task", "topics", "dry_run")
     class Action(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         ACTION_UNSPECIFIED: _ClassVar[ChangeFlowRequest.Action]
@@ -1234,6 +1236,7 @@ class ChangeFlowRequest(_message.Message):
     KEY_SCOPE_FIELD_NUMBER: _ClassVar[int]
     TASK_FIELD_NUMBER: _ClassVar[int]
     TOPICS_FIELD_NUMBER: _ClassVar[int]
+    DRY_RUN_FIELD_NUMBER: _ClassVar[int]
     queue: str
     id: int
     key: str
@@ -1242,10 +1245,11 @@ class ChangeFlowRequest(_message.Message):
     key_scope: str
     task: str
     topics: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, queue: _Optional[str] = ..., id: _Optional[int] = ..., key: _Optional[str] = ..., action: _Optional[_Union[ChangeFlowRequest.Action, str]] = ..., page_token: _Optional[str] = ..., key_scope: _Optional[str] = ..., task: _Optional[str] = ..., topics: _Optional[_Iterable[str]] = ...) -> None: ...
+    dry_run: bool
+    def __init__(self, queue: _Optional[str] = ..., id: _Optional[int] = ..., key: _Optional[str] = ..., action: _Optional[_Union[ChangeFlowRequest.Action, str]] = ..., page_token: _Optional[str] = ..., key_scope: _Optional[str] = ..., task: _Optional[str] = ..., topics: _Optional[_Iterable[str]] = ..., dry_run: _Optional[bool] = ...) -> None: ...
 
 class ChangeFlowResponse(_message.Message):
-    __slots__ = ("jobs", "descendants", "unreached", "gone", "next_page_token", "sequence", "skipped", "left_dead")
+    __slots__ = ("jobs", "descendants", "unreached", "gone", "next_page_token", "sequence", "skipped", "left_dead", "ids")
     JOBS_FIELD_NUMBER: _ClassVar[int]
     DESCENDANTS_FIELD_NUMBER: _ClassVar[int]
     UNREACHED_FIELD_NUMBER: _ClassVar[int]
@@ -1254,6 +1258,7 @@ class ChangeFlowResponse(_message.Message):
     SEQUENCE_FIELD_NUMBER: _ClassVar[int]
     SKIPPED_FIELD_NUMBER: _ClassVar[int]
     LEFT_DEAD_FIELD_NUMBER: _ClassVar[int]
+    IDS_FIELD_NUMBER: _ClassVar[int]
     jobs: int
     descendants: int
     unreached: int
@@ -1262,7 +1267,8 @@ class ChangeFlowResponse(_message.Message):
     sequence: int
     skipped: int
     left_dead: _containers.RepeatedCompositeFieldContainer[LeftDead]
-    def __init__(self, jobs: _Optional[int] = ..., descendants: _Optional[int] = ..., unreached: _Optional[int] = ..., gone: _Optional[int] = ..., next_page_token: _Optional[str] = ..., sequence: _Optional[int] = ..., skipped: _Optional[int] = ..., left_dead: _Optional[_Iterable[_Union[LeftDead, _Mapping]]] = ...) -> None: ...
+    ids: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, jobs: _Optional[int] = ..., descendants: _Optional[int] = ..., unreached: _Optional[int] = ..., gone: _Optional[int] = ..., next_page_token: _Optional[str] = ..., sequence: _Optional[int] = ..., skipped: _Optional[int] = ..., left_dead: _Optional[_Iterable[_Union[LeftDead, _Mapping]]] = ..., ids: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class ChildResult(_message.Message):
     __slots__ = ("number", "body", "body_lost")
@@ -1773,7 +1779,7 @@ class ChangeJobsRequest(_message.Message):
     def __init__(self, queue: _Optional[str] = ..., change: _Optional[_Union[ChangeJobsRequest.Change, str]] = ..., filter: _Optional[_Union[ItemFilter, _Mapping]] = ..., ids: _Optional[_Iterable[int]] = ..., dry_run: _Optional[bool] = ..., page_token: _Optional[str] = ..., to_queue: _Optional[str] = ..., mode: _Optional[_Union[RetryMode, str]] = ..., failed_only: _Optional[bool] = ..., with_descendants: _Optional[bool] = ..., without_letters: _Optional[bool] = ..., limit: _Optional[int] = ...) -> None: ...
 
 class ChangeJobsResponse(_message.Message):
-    __slots__ = ("found", "changed", "left_out", "skipped", "left_dead", "next_page_token", "start_token", "parents", "descendants", "sleeping", "key_owners", "freed_keys", "sequence")
+    __slots__ = ("found", "changed", "left_out", "skipped", "left_dead", "next_page_token", "start_token", "parents", "descendants", "sleeping", "key_owners", "freed_keys", "sequence", "letters")
     FOUND_FIELD_NUMBER: _ClassVar[int]
     CHANGED_FIELD_NUMBER: _ClassVar[int]
     LEFT_OUT_FIELD_NUMBER: _ClassVar[int]
@@ -1787,6 +1793,7 @@ class ChangeJobsResponse(_message.Message):
     KEY_OWNERS_FIELD_NUMBER: _ClassVar[int]
     FREED_KEYS_FIELD_NUMBER: _ClassVar[int]
     SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    LETTERS_FIELD_NUMBER: _ClassVar[int]
     found: int
     changed: int
     left_out: _containers.RepeatedCompositeFieldContainer[LeftOut]
@@ -1800,7 +1807,8 @@ class ChangeJobsResponse(_message.Message):
     key_owners: _containers.RepeatedScalarFieldContainer[str]
     freed_keys: int
     sequence: int
-    def __init__(self, found: _Optional[int] = ..., changed: _Optional[int] = ..., left_out: _Optional[_Iterable[_Union[LeftOut, _Mapping]]] = ..., skipped: _Optional[int] = ..., left_dead: _Optional[_Iterable[_Union[LeftDead, _Mapping]]] = ..., next_page_token: _Optional[str] = ..., start_token: _Optional[str] = ..., parents: _Optional[int] = ..., descendants: _Optional[int] = ..., sleeping: _Optional[int] = ..., key_owners: _Optional[_Iterable[str]] = ..., freed_keys: _Optional[int] = ..., sequence: _Optional[int] = ...) -> None: ...
+    letters: int
+    def __init__(self, found: _Optional[int] = ..., changed: _Optional[int] = ..., left_out: _Optional[_Iterable[_Union[LeftOut, _Mapping]]] = ..., skipped: _Optional[int] = ..., left_dead: _Optional[_Iterable[_Union[LeftDead, _Mapping]]] = ..., next_page_token: _Optional[str] = ..., start_token: _Optional[str] = ..., parents: _Optional[int] = ..., descendants: _Optional[int] = ..., sleeping: _Optional[int] = ..., key_owners: _Optional[_Iterable[str]] = ..., freed_keys: _Optional[int] = ..., sequence: _Optional[int] = ..., letters: _Optional[int] = ...) -> None: ...
 
 class LeftOut(_message.Message):
     __slots__ = ("why", "count", "message")

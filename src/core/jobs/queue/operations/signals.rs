@@ -19,19 +19,10 @@ impl Queues {
         by: &By,
         signal: &Signal,
     ) -> Result<JobReply, Rejection> {
-        let (home, queue) = self.named_queue(name)?;
-        let Link { queue: queue_id, id } = match self.is_frozen() {
-            true => Link { queue: home, id: queue.signalled_frozen(by)? },
-            false => self.signalled(home, by)?,
-        };
+        let (home, Link { queue: queue_id, id }, known_as) = self.target_of_signal(name, by)?;
         let queue = self.queues.get(&queue_id).ok_or(Rejection::ItemNotFound)?;
         let record = queue.record(id);
         let mut saved = record.as_deref().and_then(ItemRecord::saved).cloned().unwrap_or_default();
-        let known_as = record
-            .as_deref()
-            .and_then(ItemRecord::source)
-            .filter(|_| queue_id != home)
-            .map_or(id, |it| it.id);
         // What a letter has saved counts again at home, and this signal with it.
         if queue_id == home || saved.home.is_none() {
             saved.settle_in(home);
@@ -61,6 +52,21 @@ impl Queues {
             }
         });
         Ok(JobReply::Signalled(known_as, ends_wait))
+    }
+
+    /// The queue with this name, the job that a signal is for, and the id by which that queue knows it.
+    pub(crate) fn target_of_signal(
+        &self,
+        name: &str,
+        by: &By,
+    ) -> Result<(QueueId, Link, u64), Rejection> {
+        let (home, queue) = self.named_queue(name)?;
+        let job = match self.is_frozen() {
+            true => Link { queue: home, id: queue.signalled_frozen(by)? },
+            false => self.signalled(home, by)?,
+        };
+        let died_as = (job.queue != home).then(|| Some(self.record_of(job)?.source()?.id));
+        Ok((home, job, died_as.flatten().unwrap_or(job.id)))
     }
 
     /// The job that a signal is for: the oldest live one, or else the dead one that a plain retry would take.

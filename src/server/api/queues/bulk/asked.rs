@@ -35,6 +35,8 @@ pub(super) struct Asked {
     pub(super) tells_of_causes: bool,
     pub(super) with_descendants: bool,
     with_letters: bool,
+    /// Whether the filter has no state that the change applies to.
+    is_for_none: bool,
     needs_read: bool,
     is_for_all: bool,
 }
@@ -46,7 +48,7 @@ pub(super) struct Place {
     pub(super) filter: Arc<Filter>,
     /// Whether they are dead letters there.
     pub(super) has_letters: bool,
-    /// Whether it is missing, or the caller cannot read it.
+    /// Whether it is missing, or the caller may not search it.
     pub(super) is_hidden: bool,
     /// Whether the caller may change them.
     pub(super) is_allowed: bool,
@@ -70,6 +72,8 @@ impl Asked {
         let (queue, to) = (check.name("queue", queue), check.optional_name("to_queue", to_queue));
         let (given, way) = (filter.unwrap_or_default(), check.way(mode));
         let (is_for_all, has_states) = (given == ItemFilter::default(), !given.states.is_empty());
+        let has_only_states =
+            given == ItemFilter { states: given.states.clone(), ..Default::default() };
         let rest = ItemFilter { states: Vec::new(), key: String::new(), cause: 0, ..given.clone() };
         let (mut filter, ids) = (check.filter(given), BTreeSet::from_iter(ids));
         let is_retry = matches!(change, Change::Retry | Change::RetryNow);
@@ -93,9 +97,12 @@ impl Asked {
         let states = Vec::from_iter(applies.iter().copied().filter(|it| filter.states.allows(*it)));
         for (field, is_wrong, why) in [
             ("change", change == Change::Unspecified, "must be a change, such as CHANGE_RETRY"),
-            ("ids", !ids.is_empty() && !is_for_all, "is set as well as filter: give one of them"),
+            (
+                "ids",
+                !ids.is_empty() && !has_only_states,
+                "is set, so the filter can have only states",
+            ),
             ("ids", ids.len() > MOST_IDS, "may have up to 10000 numbers"),
-            ("filter.states", states.is_empty(), "has no state that this change applies to"),
             (
                 "to_queue",
                 to.is_some() && change != Change::Move,
@@ -122,7 +129,7 @@ impl Asked {
 
         let tells_of_causes = is_retry && !failed_only && !is_named && filter.death.cause.is_none();
         // To remove a whole queue is no reason to touch another one.
-        let is_whole = is_for_all && ids.is_empty();
+        let (is_whole, is_for_none) = (is_for_all && ids.is_empty(), states.is_empty());
         let with_letters =
             !without_letters && states.contains(&State::Dead) && (is_retry || !is_whole);
         filter.states = if states.len() == State::ALL.len() {
@@ -143,6 +150,7 @@ impl Asked {
             tells_of_causes,
             with_descendants,
             with_letters,
+            is_for_none,
             needs_read: rest != ItemFilter::default(),
             is_for_all: is_whole && limit == 0,
         };
@@ -165,6 +173,9 @@ impl Asked {
 
     /// Its own jobs come first, then the dead letters that it has, and then those in each further dead-letter queue.
     pub(super) fn places(&self, queues: &Queues, viewer: &Viewer) -> Vec<Place> {
+        if self.is_for_none {
+            return Vec::new();
+        }
         let (queue, filter) = (self.queue.clone(), Arc::clone(&self.filter));
         let mut places =
             vec![Place { queue, filter, has_letters: false, is_hidden: false, is_allowed: true }];
@@ -186,8 +197,9 @@ impl Asked {
             if !is_own {
                 *wanted = source;
             }
-            let is_hidden =
-                !is_own && (queues.next_id_of(&queue) == 0 || !viewer.has(Right::Read, &queue));
+            let may_search = viewer.has(Right::Read, &queue)
+                || !self.needs_read && viewer.has(Right::Manage, &queue);
+            let is_hidden = !is_own && (queues.next_id_of(&queue) == 0 || !may_search);
             let may_return =
                 viewer.has(Right::Work, &queue) && (is_own || viewer.has(Right::Push, &self.queue));
             let is_allowed = viewer.has(Right::Manage, &queue) && (may_return || !self.is_retry());

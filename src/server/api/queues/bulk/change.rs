@@ -88,10 +88,11 @@ impl Bulk<'_> {
         let (queue, dry_run) = (&place.queue, self.asked.dry_run);
         let before_lease = if self.asked.spares_later_runs() { cursor.before_lease } else { 0 };
         let selection = Selection { ids, states: place.filter.states, before_lease };
+        // How many a dry run finds no fault with, or leaves dead.
+        let mut tried = jobs.len() as u64;
         match self.asked.change {
-            Change::Move => self.move_all(queue, selection.ids, cursor).await?,
-            Change::Retry | Change::RetryNow if place.has_letters => {
-                self.move_all(queue, selection.ids, cursor).await?
+            change if change == Change::Move || self.asked.is_retry() && place.has_letters => {
+                tried = self.move_all(queue, selection.ids, cursor).await?;
             }
             Change::Retry | Change::RetryNow => {
                 let delayed =
@@ -107,11 +108,9 @@ impl Bulk<'_> {
         }
         let (skipped, left_dead) = self.changes.left_dead();
         cursor.note_dead(skipped.into(), left_dead);
-        let explained = cursor.sums.changed - before + u64::from(skipped);
-        cursor.note(
-            Why::Unchanged,
-            if dry_run { 0 } else { (jobs.len() as u64).saturating_sub(explained) },
-        );
+        let explained =
+            if dry_run { tried } else { cursor.sums.changed - before + u64::from(skipped) };
+        cursor.note(Why::Unchanged, (jobs.len() as u64).saturating_sub(explained));
         Ok(())
     }
 
@@ -171,12 +170,13 @@ impl Bulk<'_> {
     }
 
     /// Moves jobs to the request's target, or else back to their sources. One that is full does not hold up the others.
+    /// Gives how many have a target, and are not held back by their groups.
     async fn move_all(
         &mut self,
         from: &Name,
         ids: Vec<u64>,
         cursor: &mut Cursor,
-    ) -> Result<(), Status> {
+    ) -> Result<u64, Status> {
         let (name, to) = (from.clone(), self.asked.to.clone());
         // A move back is a retry, and any dead job can be retried alone.
         let targets = self
@@ -187,10 +187,11 @@ impl Bulk<'_> {
                     .by_source(&name, &ids)
                     .into_iter()
                     .map(|(to, ids)| (Name::from(&*to), ids))
+                    .filter(|(to, _)| it.next_id_of(to) > 0)
                     .collect(),
             })
             .await?;
-        let mut refusal = None;
+        let (tried, mut refusal) = (targets.iter().map(|(_, ids)| ids.len() as u64).sum(), None);
         for (to, ids) in targets {
             match self.move_what_fits([from, &to], &ids, cursor).await {
                 // The letters of a source that was deleted stay.
@@ -206,7 +207,7 @@ impl Bulk<'_> {
                 outcome => outcome?,
             }
         }
-        refusal.map_or(Ok(()), Err)
+        refusal.map_or(Ok(tried), Err)
     }
 
     /// An operation moves all its jobs or none, so a small queue would never get its letters back without this.

@@ -9,6 +9,8 @@ use crate::net::proto::{ChangeJobsResponse, LeftDead, LeftOut};
 
 /// Counts in a token stay below this, so that no sum overflows.
 const MOST: u64 = 1 << 56;
+/// No list of a response is as long.
+const MOST_ENTRIES: usize = 16;
 
 /// How far the calls of one request have come. A forged one reaches only jobs that its caller may change.
 #[derive(Clone, Message)]
@@ -52,8 +54,14 @@ impl Cursor {
             cursor.seen,
             cursor.place.into(),
         ];
-        let mut counts = counts.into_iter().chain(cursor.sums.freed_keys).chain(left_out);
-        counts.all(|count| count < MOST).then_some(cursor)
+        let mut counts = counts
+            .into_iter()
+            .chain([cursor.sums.letters])
+            .chain(cursor.sums.freed_keys)
+            .chain(left_out);
+        let ChangeJobsResponse { left_out, left_dead, key_owners, .. } = &cursor.sums;
+        let is_short = left_out.len().max(left_dead.len()).max(key_owners.len()) <= MOST_ENTRIES;
+        (is_short && counts.all(|count| count < MOST)).then_some(cursor)
     }
 
     pub(super) fn token(&self) -> String {
@@ -74,6 +82,12 @@ impl Cursor {
     pub(super) fn end_with(&mut self, id: u64) {
         self.ends.truncate(self.place as usize);
         self.ends.push(id.saturating_add(1));
+    }
+
+    /// How many jobs count towards a limit. Those that cannot change must not hide the ones behind them.
+    pub(super) fn taken(&self) -> u64 {
+        let unchanged = self.sums.left_out.iter().find(|it| it.why() == Why::Unchanged);
+        self.sums.found.saturating_sub(self.sums.skipped + unchanged.map_or(0, |it| it.count))
     }
 
     /// A slice is done. The next one begins after this id, or in the next place.

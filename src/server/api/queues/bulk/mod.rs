@@ -25,14 +25,14 @@ use super::QueuesService;
 use super::memory::Reservation;
 use super::retries::Changes;
 use crate::core::jobs::queue::Queues;
+use crate::model::operation::Name;
 use crate::model::operation::work::limits::MAX_TOUCHED;
-use crate::model::operation::work::{ItemAction, JobOp, Way};
+use crate::model::operation::work::{JobOp, Way};
 use crate::net::proto::change_jobs_request::Change;
 use crate::net::proto::left_out::Why;
 use crate::net::proto::{ChangeJobsRequest, ChangeJobsResponse, FreeKeyRequest};
 use crate::server::api::executor::Call;
 use crate::server::api::queues::Check;
-use crate::server::api::queues::retries::chosen;
 
 /// A call begins no further slice after this time.
 const LONGEST: Duration = Duration::from_millis(500);
@@ -85,37 +85,22 @@ impl QueuesService {
 impl Bulk<'_> {
     /// Checks the permissions, and brings the replica up to date. The first call notes which jobs exist.
     async fn begin(&mut self) -> Result<Vec<Place>, Status> {
-        let (Self { changes, asked, .. }, name) = (&*self, self.asked.queue.to_string());
-        let (executor, queue) = (&changes.service.executor, Box::<str>::from(name));
-        let needed = match asked.change {
-            Change::Move => {
-                let (queue, to) =
-                    (queue.clone(), asked.to.as_ref().map(|it| it.to_string().into()));
-                JobOp::Move {
-                    queue,
-                    to,
-                    ids: Vec::new(),
-                    time: 0,
-                    is_trusted: true,
-                    way: Way::ByTask,
-                }
-            }
-            _ => JobOp::Change {
-                queue: queue.clone(),
-                action: ItemAction::Cancel,
-                selection: chosen(vec![0]),
-            },
-        };
-        executor.require(&changes.call, needed.into())?;
-        for queue in asked.reads() {
-            executor.require(
-                &changes.call,
-                JobOp::ListItems { queue, state: None, after: 0, most: 1 }.into(),
-            )?;
+        let Self { changes, asked, .. } = self;
+        let (executor, text) =
+            (&changes.service.executor, |name: &Name| Box::from(name.to_string()));
+        if asked.change == Change::Move {
+            let (queue, to, ids) = (text(&asked.queue), asked.to.as_ref().map(text), Vec::new());
+            let nothing =
+                JobOp::Move { queue, to, ids, time: 0, is_trusted: true, way: Way::ByTask };
+            executor.require(&changes.call, nothing.into())?;
         }
-        self.changes.catch_up(queue).await?;
-        if let Some(to) = &self.asked.to {
-            self.changes.catch_up(to.to_string().into()).await?;
+        for queue in asked.reads() {
+            let nothing = JobOp::ListItems { queue, state: None, after: 0, most: 1 };
+            executor.require(&changes.call, nothing.into())?;
+        }
+        changes.look_at(&asked.queue).await?;
+        if let Some(to) = &asked.to {
+            changes.catch_up(text(to)).await?;
         }
 
         let (asked, viewer) = (self.asked.clone(), self.changes.call.viewer());
@@ -123,7 +108,9 @@ impl Bulk<'_> {
             .changes
             .read(move |it| {
                 let places = asked.places(it, &viewer);
-                let ends = Vec::from_iter(places.iter().map(|place| it.next_id_of(&place.queue)));
+                let end =
+                    |place: &Place| if place.is_hidden { 0 } else { it.next_id_of(&place.queue) };
+                let ends = Vec::from_iter(places.iter().map(end));
                 (places, ends, it.next_lease())
             })
             .await?;
@@ -148,6 +135,8 @@ impl Bulk<'_> {
         let (mut cursor, viewer) = (self.cursor.clone(), self.changes.call.viewer());
         let mut jobs = self.asked.sift(found, place, &mut cursor, &mut next, &viewer);
         jobs.iter().for_each(|job| cursor.count(job, self.asked.change));
+        cursor.sums.letters += if place.has_letters { jobs.len() as u64 } else { 0 };
+        let last = jobs.iter().map(|job| job.item.id).max();
         cursor.flow =
             jobs.pop_if(|job| self.takes_flow_of(place, job)).map_or(0, |job| job.item.id);
         if let Err(status) = self.change(place, &jobs, &mut cursor).await {
@@ -157,6 +146,10 @@ impl Bulk<'_> {
             (sums.found, sums.changed, *seen) =
                 (sums.found + changed, sums.changed + changed, *seen + changed);
             return Err(status);
+        }
+        if cursor.taken() >= self.asked.limit {
+            cursor.end_with(last.unwrap_or(cursor.after));
+            next = None;
         }
         cursor.go_on(next);
         self.cursor = cursor;
@@ -183,7 +176,7 @@ impl Bulk<'_> {
         let Self { changes, asked, mut cursor } = self;
         let next_page_token = if is_done { String::new() } else { cursor.token() };
         let start_token = if asked.dry_run { cursor.start().token() } else { String::new() };
-        if is_done {
+        if is_done && cursor.taken() < asked.limit && !places.iter().any(|it| it.is_hidden) {
             let named = (asked.ids.len() as u64).saturating_sub(cursor.seen);
             cursor.note(Why::NoSuchJob, named);
         }

@@ -124,7 +124,7 @@ fn error_of(item: &Item) -> &str {
 }
 
 impl Asked {
-    /// The jobs that the change applies to. It notes the others. The limit can end the search.
+    /// The jobs that the change applies to. It notes the others. The limit can end the slice early.
     pub(super) fn sift(
         &self,
         found: Vec<Found>,
@@ -133,10 +133,19 @@ impl Asked {
         next: &mut Option<u64>,
         viewer: &Viewer,
     ) -> Vec<Found> {
-        let mut jobs = Vec::new();
+        let (mut jobs, room) = (Vec::<Found>::new(), self.limit.saturating_sub(cursor.taken()));
+        // The retry of a key means its newest job. It is no news that this one has outdated the others.
+        let has_newer = self.is_retry()
+            && self.filter.key.is_some()
+            && found.iter().any(|it| !it.item.is_outdated);
         for job in found {
+            if jobs.len() as u64 == room {
+                *next = jobs.last().map(|it| it.position);
+                break;
+            }
             let is_live = !place.has_letters && job.item.state != State::Dead;
-            let is_for_nothing = self.change == Change::Retry && is_live && !job.is_parent();
+            let is_for_nothing = self.change == Change::Retry && is_live && !job.is_parent()
+                || has_newer && job.item.is_outdated;
             if is_for_nothing
                 || self.spares_later_runs()
                     && !(is_live && self.change == Change::Retry)
@@ -147,7 +156,6 @@ impl Asked {
             match self.obstacle(&job, place) {
                 Some(Why::Cancelled | Why::Expired) if !self.tells_of_causes => continue,
                 Some(why) => cursor.note(why, 1),
-                None if cursor.sums.found + jobs.len() as u64 >= self.limit => break,
                 None => {
                     self.note_owner(&job, cursor, viewer);
                     jobs.push(job);
@@ -156,20 +164,14 @@ impl Asked {
             }
             cursor.seen += 1;
         }
-        if cursor.sums.found + jobs.len() as u64 >= self.limit {
-            cursor.end_with(jobs.iter().map(|it| it.item.id).max().unwrap_or(cursor.after));
-            *next = None;
-        }
         jobs
     }
 
-    /// Whether it leaves a job alone that was delivered since the first call. That can have died again, or have another error now.
+    /// Whether it leaves a job alone that was delivered since the first call. That one was not counted, or has died again.
     pub(super) fn spares_later_runs(&self) -> bool {
         let Filter { states, error, error_pattern, .. } = &*self.filter;
         let is_about_error = error.is_some() || error_pattern.is_some();
-        self.is_retry()
-            || is_about_error
-            || !states.allows(State::Ready) && !states.allows(State::Leased)
+        self.is_retry() || is_about_error || !states.allows(State::Ready)
     }
 
     fn obstacle(&self, job: &Found, place: &Place) -> Option<Why> {
@@ -206,16 +208,15 @@ impl Asked {
         let (options, owners) = (job.item.content.options(), &mut cursor.sums.key_owners);
         let task = || String::from_utf8_lossy(job.item.content.task()).into_owned();
         let owner = options.key_scope.or(options.topic).map_or_else(task, |it| it.to_string());
-        let owner = if viewer.has(Right::Read, &self.queue) { owner } else { unnamed(&owner) };
+        let owner = if viewer.has(Right::Read, &self.queue) {
+            owner
+        } else {
+            format!("hidden task {}", owners.len() + 1)
+        };
         if owners.len() < MOST_OWNERS && !owners.contains(&owner) {
             owners.push(owner);
         }
     }
-}
-
-/// Tells owners apart, and too little to learn their names.
-fn unnamed(owner: &str) -> String {
-    format!("#{}", twox_hash::XxHash3_64::oneshot(owner.as_bytes()) % 100_000)
 }
 
 impl Cursor {

@@ -41,8 +41,16 @@ impl QueuesService {
         request: ChangeFlowRequest,
     ) -> Result<ChangeFlowResponse, Status> {
         let (action, mut check) = (request.action(), Check::default());
-        let ChangeFlowRequest { queue, by, action: _, page_token, key_scope, task, topics } =
-            request;
+        let ChangeFlowRequest {
+            queue,
+            by,
+            action: _,
+            page_token,
+            key_scope,
+            task,
+            topics,
+            dry_run,
+        } = request;
         let by = by.map(|by| match by {
             change_flow_request::By::Id(id) => get_item_request::By::Id(id),
             change_flow_request::By::Key(key) => get_item_request::By::Key(key),
@@ -59,7 +67,7 @@ impl QueuesService {
         check.finish().map_err(Failure::Invalid)?;
         call.method.get_or_insert("ChangeFlow");
         let mut changes = Changes::new(self, call);
-        if changes.is_held() && action != Action::Resume {
+        if changes.is_held() && action != Action::Resume && !dry_run {
             return self.change_held_flow(changes.call, (queue, by), action, cursor).await;
         }
         let way = match action {
@@ -67,7 +75,11 @@ impl QueuesService {
             Action::Restart => Way::Restart,
             _ => Way::ByTask,
         };
-        changes.probe(&queue).await?;
+        if dry_run {
+            changes.look_at(&queue).await?
+        } else {
+            changes.probe(&queue).await?
+        }
         let (name, viewer, is_cancel) =
             (queue.clone(), changes.call.viewer(), action == Action::Cancel);
         let find = move |it: &Queues| {
@@ -79,11 +91,22 @@ impl QueuesService {
         };
         let jobs = changes.read(find).await?;
         let mut changer = Changer { changes, queue, way, counts: ChangeFlowResponse::default() };
-        match (cursor.filter(|it| it.pass == Pass::Retry && !is_cancel), jobs.first()) {
+        match (cursor.filter(|it| it.pass == Pass::Retry && !is_cancel && !dry_run), jobs.first()) {
             (Some(cursor), _) => changer.retry_below(cursor).await?,
             (None, None) => {
                 let (rejection, sequence) = (Rejection::ItemNotFound, changer.changes.sequence);
                 return Err(Failure::Rejected { rejection, sequence, duplicate: false }.into());
+            }
+            (None, Some(_)) if dry_run => {
+                let known_as = |Named { item, .. }: &Named| {
+                    let source = item.past.as_ref().and_then(|it| it.source.as_ref());
+                    source.filter(|_| item.queue != changer.queue).map_or(item.id, |it| it.id)
+                };
+                changer.counts.ids = jobs
+                    .iter()
+                    .take(if is_cancel { MAX_TOUCHED } else { 1 })
+                    .map(known_as)
+                    .collect();
             }
             (None, Some(_)) if is_cancel => changer.cancel(jobs).await?,
             (None, Some(newest)) => changer.retry(newest).await?,
