@@ -54,7 +54,9 @@ def step(session: Session, row: Row, fields: Fields) -> Steps[bytes | None]:
 
 def _find(session: Session, queue: str, fields: Fields) -> Steps[list[int]]:
     """The jobs that a call by key would reach now. For a cancel the newest comes first, or a successor could begin."""
-    job: Fields = {"queue": queue, "dry_run": True} | {name: fields.get(name) for name in ("key", "key_scope", "topics")}
+    job: Fields = {"queue": queue, "dry_run": True} | {
+        name: fields.get(name) for name in ("key", "key_scope", "topics")
+    }
     if fields["call"] == "signal":
         return [(yield from session.call("SendSignal", pb.SendSignalRequest(name=fields["name"], **job))).id]
     return [*(yield from session.call("ChangeFlow", pb.ChangeFlowRequest(action="ACTION_CANCEL", **job))).ids]
