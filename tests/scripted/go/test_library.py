@@ -11,6 +11,7 @@ from processes import Program, wait_for
 
 ROOT = Path(__file__).resolve().parents[3]
 LIBRARY = ROOT / "clients/go"
+SAMPLES = ["../../tests/scripted/workers/samples/go/*.go", "../../tests/scripted/proxies/samples/trip.go"]
 
 
 def run(script: str, folder: Path, **variables: str) -> str:
@@ -27,10 +28,10 @@ def blocks(language: str) -> list[str]:
 
 
 def test_format() -> None:
-    assert run("gofmt -d clients/go examples/go tests/scripted/go tests/released", ROOT) == ""
+    assert run("gofmt -d clients/go examples/go tests/scripted/go tests/scripted/*/samples tests/released", ROOT) == ""
 
 
-@pytest.mark.parametrize("source", ["./...", "../../examples/go/reports/main.go"])
+@pytest.mark.parametrize("source", ["./...", "../../examples/go/reports/main.go", *SAMPLES])
 def test_linters(source: str) -> None:
     # Its default linters include go vet and staticcheck. In another module, it would analyse the standard library again.
     run(f"golangci-lint run --allow-parallel-runners {source}", LIBRARY)

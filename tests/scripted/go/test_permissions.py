@@ -35,7 +35,7 @@ class Guarded(Cluster):
 
 def test_a_parent_waits_only_if_it_needs_results(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     sample = tmp_path / "sample"
-    run(f"go build -o {sample} ./internal/sample", LIBRARY)
+    run(f"go build -o {sample} ../../tests/scripted/workers/samples/go/*.go", LIBRARY)
     monkeypatch.chdir(tmp_path)
     family = {"task": "square", "queue": "other", "count": 2, "window": 10, "rounds": 1}
     with Guarded(1) as cluster, cluster.worker(sample, "parent", "jobs"), cluster.worker(sample, "admin", "other"):

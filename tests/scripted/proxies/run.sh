@@ -17,7 +17,7 @@ cd "$root/tests/scripted/proxies"
 source "$root/tests/scripted/harness/install.sh"
 source "$root/clients/typescript/install.sh"
 go_install
-go build -C "$root/clients/go" -o "$GO_SAMPLE" ./internal/trip
+go build -C "$root/clients/go" -o "$GO_SAMPLE" "$PWD/samples/trip.go"
 apt_install nginx libnginx-mod-stream haproxy
 venv_install "$work/venv" requirements.txt
 chosen="not thorough"

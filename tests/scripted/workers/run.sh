@@ -20,7 +20,7 @@ source "$root/tests/scripted/harness/install.sh"
 source "$root/clients/typescript/install.sh"
 go_install
 export GO_SAMPLE=$work/go-sample
-go build -C "$root/clients/go" -o "$GO_SAMPLE" ./internal/sample
+go build -C "$root/clients/go" -o "$GO_SAMPLE" "$PWD"/samples/go/*.go
 
 wanted() { echo "$package" hpack && cat "$package/requirements.txt" "$package/pyproject.toml"; }
 if ! wanted | cmp --silent - "$work/venv/installed"; then
