@@ -97,11 +97,6 @@ def test_a_delay_out_of_range_is_no_quick_retry(client):
     assert ftqueue.Snooze(0).delay == 0
 
 
-def test_digits_as_the_reason_get_a_warning(caplog):
-    assert ftqueue.Retry("60").delay is None and ftqueue.Retry("busy").delay is None
-    assert caplog.messages == ["Retry('60') takes that text as the reason: for a delay, write Retry(delay=60)"]
-
-
 def test_a_test_of_a_job_that_always_snoozes_ends(cluster, client):
     app = ftqueue.App()
     app.task(together(ftqueue.Snooze(DAY))).send()

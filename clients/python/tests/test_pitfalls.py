@@ -14,13 +14,12 @@ import time
 from datetime import UTC, datetime, timedelta
 
 import pytest
-from support import TIMEOUT, Fake, counts, refuse, until
+from support import TIMEOUT, counts, until
 from test_deploys import working
 from test_flows_backlog import replica
 
 import ftqueue
 from ftqueue import Rate
-from ftqueue._plain import pb
 from ftqueue.testing import Cluster, FakeCluster
 
 LARGE = "x" * 2**20
@@ -469,28 +468,6 @@ def test_two_schedules_with_one_key_and_other_arguments(ftqueue_fake, app, caplo
     app.declare()
     [warning] = [message for message in caplog.messages if "share the key" in message]
     assert "'evening' and 'zenith'" in warning
-
-
-def test_two_schedules_that_are_set_with_one_key_and_other_arguments(fake_or_shared, caplog):
-    client = ftqueue.App().client
-    for name, body, scope in [("a", "old", "x"), ("a", "1", "x"), ("b", "1", "x"), ("c", "2", "y")]:
-        client.set_schedule("default", name, "@yearly", ftqueue.NewItem(body, key="report", key_scope=scope))
-    assert "share the key" not in caplog.text
-    for name in "de":
-        client.set_schedule("default", name, "@yearly", ftqueue.NewItem(name, key="report", key_scope="x"))
-    [warning] = [message for message in caplog.messages if "share the key" in message]
-    assert "'a' and 'd'" in warning
-
-
-def test_a_caller_that_cannot_list_schedules_sets_them_and_is_refused_only_once():
-    calls = {
-        "SetSchedule": lambda request: pb.SetScheduleResponse(schedule=request.schedule),
-        "ListSchedules": refuse("PERMISSION_DENIED", "RIGHT_MISSING"),
-    }
-    with Fake(**calls) as replica, ftqueue.Client(replica.endpoint, timeout=TIMEOUT) as client:
-        for name in "ab":
-            assert client.set_schedule("default", name, "@yearly", ftqueue.NewItem(name, key="report")).name == name
-    assert sum(isinstance(it, pb.ListSchedulesRequest) for it in replica.requests) == 1
 
 
 def test_a_time_zone_without_daylight_saving_time(ftqueue_fake, app, caplog):

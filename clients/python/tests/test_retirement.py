@@ -208,7 +208,7 @@ def test_hooks_enclose_the_jobs_of_a_worker_without_a_supervisor(request, kind, 
         cluster.run(app)
 
 
-def test_jobs_use_a_connection_of_a_start_hook_or_learn_the_cure(cluster):
+def test_jobs_use_a_connection_of_a_start_hook_only_with_one_slot(cluster):
     app, opened, rows, tenant = ftqueue.App(), [], [], contextvars.ContextVar("tenant")
     app.on_start(lambda: (opened.append(sqlite3.connect(":memory:")), tenant.set(7)))
     app.on_stop(lambda: rows.append(opened.pop().close()))
@@ -218,9 +218,8 @@ def test_jobs_use_a_connection_of_a_start_hook_or_learn_the_cure(cluster):
     cluster.run(app, concurrency=1)
     assert rows == [(7,), (7,), None]
     query.send()
-    with pytest.raises(sqlite3.ProgrammingError, match="--concurrency 1"):
+    with pytest.raises(sqlite3.ProgrammingError, match="in that same thread"):
         cluster.run(app)
-    assert "--concurrency 1" in next(iter(app.client.list_items("default"))).last_error
 
 
 @pytest.mark.parametrize(

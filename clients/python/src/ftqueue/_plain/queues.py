@@ -1,19 +1,16 @@
 """The calls that manage queues, items and schedules. Each becomes a method of `Client` and of `AsyncClient`."""
 
-import contextlib
-import dataclasses
 import logging
-import weakref
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, TypeVar, Unpack
 
 from google.protobuf.json_format import MessageToDict
 
-from ..errors import Denied, Error, NotFound
+from ..errors import NotFound
 from ..values import Item, Moved, NewItem, Page, Queue, QueueSettings, Schedule, State
 from . import convert, pb
 from .items import hundreds
-from .session import Session, Shared
+from .session import Session
 from .steps import Steps
 
 log = logging.getLogger("ftqueue")
@@ -28,11 +25,6 @@ _EXPECTED = {
     pb.LeftOut.WHY_UNCHANGED,
     pb.LeftOut.WHY_SETTLING,
 }
-_SHARED_KEY = "the schedules %r and %r share the key %r, so one can skip the other: give each its own"
-# Seconds for a call that only serves a warning.
-_LOOK = 2.0
-# For each client, the queues in which `set_schedule` has warned of a shared key, or cannot list schedules.
-_unchecked = weakref.WeakKeyDictionary[Shared, set[str]]()
 
 
 def set_queue(
@@ -236,7 +228,6 @@ def set_schedule(
 ) -> Steps[Schedule]:
     """Creates or replaces a schedule. With the same cron and time zone as before, its next time stays.
 
-    It warns once for each queue if one of its first 100 schedules has the same deduplication key, but another body.
 
     Args:
         cron: Minute, hour, day of month, month and day of week, such as `30 2 * * MON-FRI`; a macro such as `@daily`;
@@ -246,31 +237,7 @@ def set_schedule(
     """
     schedule = pb.Schedule(queue=queue, name=name, cron=cron, time_zone=time_zone, item=convert.scheduled_item(item))
     response = yield from session.call("SetSchedule", pb.SetScheduleRequest(schedule=schedule))
-    stored = convert.schedule(response.schedule)
-    if stored.item.key and queue not in _unchecked.setdefault(session.shared, set()):
-        # The schedule is stored, so a failure of this look must not reach the caller.
-        with contextlib.suppress(Error):
-            yield from _warn_of_shared_key(dataclasses.replace(session, timeout=min(session.timeout, _LOOK)), stored)
-    return stored
-
-
-def _warn_of_shared_key(session: Session, new: Schedule) -> Steps[None]:
-    try:
-        # A key that lacks the user is in nearly all schedules, so the first page shows it.
-        others = yield from list_schedules(session, new.queue, limit=100)
-    except Denied:
-        _unchecked[session.shared].add(new.queue)
-        return
-    if other := next((it for it in others if it.name != new.name and _skip_each_other(it.item, new.item)), None):
-        _unchecked[session.shared].add(new.queue)
-        log.warning(_SHARED_KEY, other.name, new.name, new.item.key)
-
-
-def _skip_each_other(one: NewItem, other: NewItem) -> bool:
-    """Whether the jobs of two schedules in one queue share a key, although they differ."""
-    scopes = {item.key_scope or item.headers.get("task", "") for item in (one, other)}
-    # A job without a scope shares its key with all.
-    return bool(one.key) and one.key == other.key and len(scopes - {""}) < 2 and one.body != other.body
+    return convert.schedule(response.schedule)
 
 
 def delete_schedule(session: Session, queue: str, name: str) -> Steps[None]:

@@ -2,8 +2,6 @@
 
 import contextlib
 import dataclasses
-import logging
-import sys
 from collections.abc import Callable, Mapping, Sequence
 from datetime import timedelta
 from typing import Any, ParamSpec, Unpack, cast
@@ -15,7 +13,6 @@ from .._plain import convert
 from ..values import Item, ItemOptions, NewItem, Progress, Seconds
 from . import events, limits
 
-log = logging.getLogger("ftqueue")
 P = ParamSpec("P")
 _MAX_QUEUES = 8
 _SPAWN = "for more, start them with job.spawn"
@@ -38,8 +35,6 @@ class Retry(Exception):
     def __init__(self, why: str = "", *, delay: Seconds | None = None) -> None:
         if delay is None and isinstance(cast(object, why), int | float | timedelta):
             why, delay = "", cast(Seconds, why)
-        elif delay is None and str(why).isdecimal():
-            log.warning("Retry(%r) takes that text as the reason: for a delay, write Retry(delay=%s)", why, why)
         super().__init__(why)
         self.delay = None if delay is None else _checked(delay)
 
@@ -112,8 +107,6 @@ class Job(FlowMethods):
     # Its host sets these too: to pause its time limit, and to learn where that moves.
     _untimed: Callable[[], contextlib.AbstractContextManager[None]] = contextlib.nullcontext
     _on_move: Callable[[float], None] | None = None
-    # It has noted a follow-up inside `except`.
-    _reacts = False
 
     def __init__(self, item: Item, *, task: str = "") -> None:
         self.item = item
@@ -195,10 +188,6 @@ class Job(FlowMethods):
         if self._on_step:
             self._on_step()
 
-    def _watch_handling(self) -> None:
-        handled = sys.exception()
-        self._reacts |= handled is not None and not isinstance(handled, WaitTimeout)
-
     def _follow(self, among: dict[str, list[NewItem]], task: Sendable[P], item: NewItem) -> None:
         item = task._follow_up(item)
         try:
@@ -215,7 +204,6 @@ class Job(FlowMethods):
         if target not in among and len(batches) == _MAX_QUEUES:
             raise ValueError(f"the follow-ups of a job can go to at most {_MAX_QUEUES} queues and topics: {_SPAWN}")
         self._follow_up_bytes = size
-        self._watch_handling()
         among.setdefault(target, []).append(item)
 
     def __repr__(self) -> str:

@@ -5,7 +5,6 @@ and only the end of the process ends its work.
 """
 
 import asyncio
-import dataclasses
 import logging
 import os
 import time
@@ -21,7 +20,6 @@ from .call import Call
 from .causes import free_frames, only_retries
 from .host import GRACE
 from .job import Job, JobStopped
-from .lifespan import explain_thread_error
 from .misfit import OtherCode, unknown_task
 from .outcome import GiveBack
 from .task import Task
@@ -204,11 +202,10 @@ class Local:
             # A save has found that the lease is lost.
             return await self._stopped(call, running)
         if (error := running.result()) is not None:
-            cure = explain_thread_error(call.task._app._lifespan, error)
             after_signal = self.was_signalled and (
                 call.offshoots.may_have_started_a_process() or isinstance(error, BrokenExecutor)
             )
-            return await self._failed(call, self._raised(job, error, cure, after_signal=after_signal), stop)
+            return await self._failed(call, self._raised(job, error, after_signal=after_signal), stop)
         return None if job._has_begun else outcome.NOT_BEGUN
 
     async def _failed(self, call: Call, back: GiveBack, stop: asyncio.Future[str]) -> GiveBack:
@@ -247,12 +244,8 @@ class Local:
             asyncio.get_running_loop().set_default_executor(offshoots.LoopExecutor())
         return left
 
-    def _raised(self, job: Job, error: BaseException, cure: str = "", *, after_signal: bool = False) -> GiveBack:
-        if cure:
-            error.add_note(cure)
+    def _raised(self, job: Job, error: BaseException, *, after_signal: bool = False) -> GiveBack:
         back = outcome.raised(job, error, after_signal=after_signal)
-        if cure:
-            back = dataclasses.replace(back, error=f"{back.error}. {cure}")
         if self._on_error and (isinstance(error, OtherCode) or not only_retries(error)):
             self._on_error(job, error)
         else:

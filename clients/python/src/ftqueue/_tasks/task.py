@@ -40,7 +40,6 @@ from .arguments import HEADER, Codec, ReturnCodec, note_defaults, passed_on
 from .declared import Declared
 from .hooks import Hook, Send, around_send, has_hooks, store_once
 from .job import Job
-from .lifespan import Lifespan
 from .options import Mistake, WrongType, check_due, check_for_events, check_names, check_plain, check_types, kept_keys
 from .signature import Binder, check_ran, signature_without_job
 
@@ -114,7 +113,6 @@ class Owner(Protocol):
     tasks: "dict[str, Task[Any]]"
     _declared: Declared
     _hooks: list[Hook]
-    _lifespan: Lifespan
 
     @property
     def client(self) -> Client: ...
