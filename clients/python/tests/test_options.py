@@ -16,7 +16,6 @@ from ftqueue._plain import pb
         ("FreeKey", lambda it: it.free_key("q", "k"), 1),
         ("SetQueue", lambda it: it.set_queue("q"), 2),
         ("SetQueue", lambda it: it.set_queue("q", must_be_new=True), 1),
-        ("RetryItems", lambda it: it.retry_items("q", ids=[1]), 1),
         ("MoveItems", lambda it: it.move_items("q"), 2),
         ("MoveItems", lambda it: it.move_items("q", limit=5), 1),
     ],

@@ -42,6 +42,7 @@ _CAUSES: dict[int, Any] = {2: "expired", 3: "cancelled"}
 _HANDLERS = {1: "pending", 2: "succeeded", 3: "failed"}
 _WAIT_STATES: dict[int, Any] = {2: "signalled", 3: "timed_out"}
 _DURATIONS = ("retry_delay", "max_retry_delay", "keep_keys", "keep_dead", "max_age", "max_idle", "key_window")
+_RATES = ("rate", "rate_per_group")
 # The settings that overrides name otherwise.
 _OVERRIDES = {"lease": "lease_duration", "max_per_hour": "rate"}
 _options_of = operator.attrgetter(
@@ -176,10 +177,9 @@ def batches(items: list[pb.NewItem]) -> Iterator[list[pb.NewItem]]:
         yield batch
 
 
-def rate_parts(rate: tuple[int, Seconds]) -> tuple[int, float, int]:
-    """The count, the period in seconds, and the burst."""
+def _rate(rate: tuple[int, Seconds]) -> dict[str, Any]:
     count, period = rate
-    return count, seconds(period or 0), getattr(rate, "burst", 0)
+    return {"count": count, "period": duration(period or 0), "burst": getattr(rate, "burst", 0)}
 
 
 def override_name(setting: str) -> str:
@@ -190,17 +190,7 @@ def set_queue(name: str, settings: QueueSettings) -> pb.SetQueueRequest:
     if unknown := settings.keys() - QueueSettings.__annotations__.keys():
         raise TypeError(f"a queue has no setting {min(unknown)!r}")
     given: dict[str, Any] = {key: value for key, value in settings.items() if value is not None}
-    if "rate" in given:
-        count, period, burst = rate_parts(given.pop("rate"))
-        # Responses show these two as max_per_hour.
-        if count == 0 or (period == 3_600 and not burst):
-            if given.setdefault("max_per_hour", count) != count:
-                raise ValueError("max_per_hour differs from rate: give only one of them")
-        else:
-            given["rate"] = {"count": count, "period": duration(period), "burst": burst}
-    if "rate_per_group" in given:
-        count, period, burst = rate_parts(given["rate_per_group"])
-        given["rate_per_group"] = {"count": count, "period": duration(period), "burst": burst}
+    given |= {name: _rate(given[name]) for name in _RATES if name in given}
     return pb.SetQueueRequest(
         queue=name,
         paused=given.pop("paused", None),
@@ -326,7 +316,7 @@ def key(message: pb.GetKeyResponse) -> Key:
 def _policy(message: pb.Policy) -> Policy:
     policy = {name: getattr(message, name) for name in Policy.__annotations__}
     policy |= {name: _length(policy[name]) for name in _DURATIONS}
-    for name in ("rate", "rate_per_group"):
+    for name in _RATES:
         rate = policy[name]
         policy[name] = Rate(rate.count, _length(rate.period), rate.burst) if rate.count else None
     return Policy(**policy)

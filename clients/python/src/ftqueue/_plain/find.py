@@ -1,17 +1,28 @@
 """The calls that find and change items, and those for keys. Each becomes a method of `Client` and of `AsyncClient`."""
 
 import dataclasses
+import logging
 from collections.abc import Iterable
 from typing import get_args
 
 from ..values import Change, Filter, Item, Key, Moved, Page, State
 from . import convert, pb
-from .queues import MAX_TOUCHED, change_jobs, list_pages
+from .queues import MAX_TOUCHED, list_pages, warn_of_dead
 from .session import Session
 from .steps import Steps
 
+log = logging.getLogger("ftqueue")
+
 # The most ids of one request.
 _MOST_IDS = 10_000
+# A correct program meets these reasons all the time, so they are no warnings.
+_EXPECTED = {
+    pb.LeftOut.WHY_CANCELLED,
+    pb.LeftOut.WHY_EXPIRED,
+    pb.LeftOut.WHY_NO_SUCH_JOB,
+    pb.LeftOut.WHY_UNCHANGED,
+    pb.LeftOut.WHY_SETTLING,
+}
 
 
 def find_items(
@@ -60,18 +71,63 @@ def change_items(
     return sum(it.changed for it in responses)
 
 
+def remove_items(
+    session: Session,
+    queue: str,
+    *,
+    ids: Iterable[int] | None = None,
+    state: State | None = None,
+    key: str | None = None,
+) -> Steps[int]:
+    """Removes all items with these ids, in this state or with this key. Returns how many.
+
+    A job that others wait for is cancelled, and leaves once it is settled. Its descendants leave with it.
+    After a failover the count can be too low.
+    """
+    if [ids, state, key].count(None) != 2:
+        raise TypeError("give exactly one of ids, state and key")
+    return change_items(session, queue, "remove", Filter(state=state, key=key) if ids is None else ids)
+
+
+def retry_items(session: Session, queue: str, *, ids: Iterable[int] | None = None) -> Steps[int]:
+    """Retries the dead jobs with these ids, or all that have failed, each with its flow. Returns how many.
+
+    It takes no dead letters. Without ids, cancelled and expired jobs stay dead. So does any job that dies again
+    meanwhile. If a job cannot return, a warning says why. After a failover the count can be too low.
+    """
+    request = pb.ChangeJobsRequest(queue=queue, change="CHANGE_RETRY", without_letters=True)
+    responses = yield from _change(session, request, Filter() if ids is None else ids)
+    return sum(it.changed for it in responses)
+
+
 def _change(
     session: Session, request: pb.ChangeJobsRequest, which: Filter | Iterable[int]
 ) -> Steps[list[pb.ChangeJobsResponse]]:
     if isinstance(which, Filter):
         request.filter.CopyFrom(convert.item_filter(which))
-        return [(yield from change_jobs(session, request))]
+        return [(yield from _all_pages(session, request))]
     # No ids make no request: one without ids would take all jobs.
     ids, responses = sorted(set(which)), []
     for at in range(0, len(ids), _MOST_IDS):
         request.ids[:] = ids[at : at + _MOST_IDS]
-        responses.append((yield from change_jobs(session, request)))
+        responses.append((yield from _all_pages(session, request)))
     return responses
+
+
+def _all_pages(session: Session, request: pb.ChangeJobsRequest) -> Steps[pb.ChangeJobsResponse]:
+    """Makes all calls of a request, and logs what it has left out. The last response has the counts of all."""
+    # With the token of a dry run, each call can be repeated at another replica.
+    request.dry_run, request.page_token = True, ""
+    token = (yield from session.call("ChangeJobs", request)).start_token
+    while True:
+        request.dry_run, request.page_token = False, token
+        page: pb.ChangeJobsResponse = yield from session.call("ChangeJobs", request)
+        if not (token := page.next_page_token):
+            break
+    for left in page.left_out:
+        log.log(logging.INFO if left.why in _EXPECTED else logging.WARNING, "queue %r: %s", request.queue, left.message)
+    warn_of_dead(request.queue, page.left_dead)
+    return page
 
 
 def move_items_by_id(

@@ -9,7 +9,6 @@ from google.protobuf.json_format import MessageToDict
 from ..errors import NotFound
 from ..values import Item, Moved, NewItem, Page, Queue, QueueSettings, Schedule, State
 from . import convert, pb
-from .items import hundreds
 from .session import Session
 from .steps import Steps
 
@@ -17,14 +16,6 @@ log = logging.getLogger("ftqueue")
 T = TypeVar("T")
 # The most that one request lists, removes, retries or moves.
 MAX_TOUCHED = 1_000
-# A correct program meets these reasons all the time, so they are no warnings.
-_EXPECTED = {
-    pb.LeftOut.WHY_CANCELLED,
-    pb.LeftOut.WHY_EXPIRED,
-    pb.LeftOut.WHY_NO_SUCH_JOB,
-    pb.LeftOut.WHY_UNCHANGED,
-    pb.LeftOut.WHY_SETTLING,
-}
 
 
 def set_queue(
@@ -115,25 +106,6 @@ def get_item(
     return convert.item((yield from session.call("GetItem", request)).item)
 
 
-def remove_items(
-    session: Session,
-    queue: str,
-    *,
-    ids: Iterable[int] | None = None,
-    state: State | None = None,
-    key: str | None = None,
-) -> Steps[int]:
-    """Removes all items with these ids, in this state or with this key. Returns how many.
-
-    A job that others wait for is cancelled, and leaves once it is settled. Its descendants leave with it.
-    A try of unknown outcome is not repeated.
-    """
-    if [ids, state, key].count(None) != 2:
-        raise TypeError("give exactly one of ids, state and key")
-    request = pb.RemoveItemsRequest(queue=queue, state=convert.state(state), key=key)
-    return _change(session, "RemoveItems", request, ids, lambda answer: answer.removed)
-
-
 def why_dead(queue: str, left: Iterable[pb.LeftDead]) -> list[str]:
     """One line for each reason, in the cluster's words."""
     by_reason: dict[int, list[pb.LeftDead]] = {}
@@ -149,42 +121,6 @@ def warn_of_dead(queue: str, left: Iterable[pb.LeftDead]) -> None:
     """The other jobs were retried, and the caller needs their count. So this is no error."""
     for why in why_dead(queue, left):
         log.warning("%s", why)
-
-
-def retry_items(session: Session, queue: str, *, ids: Iterable[int] | None = None) -> Steps[int]:
-    """Retries the dead jobs with these ids, or all that have failed, each with its flow. Returns how many.
-
-    It takes no dead letters. Without ids, cancelled and expired jobs stay dead, and so does one that dies again
-    meanwhile. If a job cannot return, a warning says why. With ids, a try of unknown outcome is not repeated.
-    """
-    if ids is None:
-        request = pb.ChangeJobsRequest(queue=queue, change="CHANGE_RETRY", without_letters=True)
-        return (yield from change_jobs(session, request)).changed
-    left = list[pb.LeftDead]()
-
-    def count(answer: pb.RetryItemsResponse) -> int:
-        left.extend(answer.left_dead)
-        return answer.retried
-
-    total = yield from _change(session, "RetryItems", pb.RetryItemsRequest(queue=queue), dict.fromkeys(ids), count)
-    warn_of_dead(queue, left)
-    return total
-
-
-def change_jobs(session: Session, request: pb.ChangeJobsRequest) -> Steps[pb.ChangeJobsResponse]:
-    """Makes all calls of a request, and logs what it has left out. The last response has the counts of all."""
-    # With the token of a dry run, each call can be repeated at another replica.
-    request.dry_run, request.page_token = True, ""
-    token = (yield from session.call("ChangeJobs", request)).start_token
-    while True:
-        request.dry_run, request.page_token = False, token
-        page: pb.ChangeJobsResponse = yield from session.call("ChangeJobs", request)
-        if not (token := page.next_page_token):
-            break
-    for left in page.left_out:
-        log.log(logging.INFO if left.why in _EXPECTED else logging.WARNING, "queue %r: %s", request.queue, left.message)
-    warn_of_dead(request.queue, page.left_dead)
-    return page
 
 
 def move_items(session: Session, queue: str, *, to: str | None = None, limit: int | None = None) -> Steps[Moved]:
@@ -271,19 +207,3 @@ def list_pages(
         request.page_token = page.next_page_token = answer.next_page_token
         if not answer.next_page_token or len(page) == limit:
             return page
-
-
-def _change(
-    session: Session, method: str, request: Any, ids: Iterable[int] | None, count: Callable[[Any], int]
-) -> Steps[int]:
-    total = 0
-    if ids is not None:
-        for some in hundreds(list(ids)):
-            request.ids[:] = some
-            total += count((yield from session.call(method, request)))
-        return total
-    while True:
-        changed = count((yield from session.call(method, request)))
-        total += changed
-        if changed < MAX_TOUCHED:
-            return total
