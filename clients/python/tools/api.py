@@ -1,6 +1,6 @@
 """The calls and fields of proto/ with their options, for the generators of all languages."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
@@ -29,16 +29,26 @@ def option(of: Any, name: str) -> Any:
 
 def inner(field: Any) -> Any:
     """The field's message, if it is one of ours."""
-    kind = field.message_type
-    return kind if kind and kind.file.package == "ftqueue.v1" and not kind.GetOptions().map_entry else None
+    of = field.message_type
+    return of if of and of.file.package == "ftqueue.v1" and not of.GetOptions().map_entry else None
 
 
-def paths(message: Any) -> Iterator[tuple[Any, ...]]:
-    """Each field at any depth, after the fields that lead to it."""
-    for field in message.fields:
-        yield (field,)
-        if inner(field):
-            yield from ((field, *rest) for rest in paths(inner(field)))
+def within(messages: Iterable[Any]) -> Iterator[Any]:
+    """Each message, followed by ours that it has at any depth. One can come several times."""
+    for message in filter(None, messages):
+        yield message
+        yield from within(map(inner, message.fields))
+
+
+def kind(field: Any) -> str:
+    """The name of its message, or its type in TypeScript, where `bytes` stands for an array of them."""
+    if field.message_type:
+        return str(field.message_type.name)
+    if field.cpp_type in (field.CPPTYPE_INT64, field.CPPTYPE_UINT64):
+        return "bigint"
+    if field.cpp_type in (field.CPPTYPE_STRING, field.CPPTYPE_ENUM):
+        return "bytes" if field.type == field.TYPE_BYTES else "string"
+    return "boolean" if field.cpp_type == field.CPPTYPE_BOOL else "number"
 
 
 def overrides(call: Any) -> Iterator[tuple[str, int | None, str]]:

@@ -18,9 +18,8 @@ def types(calls: list[Any]) -> str:
 
 def _namespace(service: str, calls: list[Any]) -> str:
     bodies = {"Responses": [f"{call.name}: {call.output_type.name}" for call in calls]}
-    for call in calls:
-        for message in filter(None, (call.output_type, *(api.inner(it[-1]) for it in api.paths(call.output_type)))):
-            bodies[message.name] = [_member(field, service == "Monitor") for field in message.fields]
+    for message in api.within(call.output_type for call in calls):
+        bodies[message.name] = [_member(field, service == "Monitor") for field in message.fields]
     interfaces = "".join(f"  interface {name} {{ {'; '.join(members)} }}\n" for name, members in bodies.items())
     return f"\ndeclare namespace {service} {{\n{interfaces}}}\n"
 
@@ -36,11 +35,5 @@ def _member(field: Any, by_get: bool) -> str:
 
 
 def _type(field: Any, by_get: bool) -> str:
-    if api.inner(field):
-        return str(field.message_type.name)
-    if field.cpp_type in (field.CPPTYPE_INT64, field.CPPTYPE_UINT64):
-        return "number" if by_get else "string"
-    # The other messages are durations and timestamps.
-    if field.cpp_type in (field.CPPTYPE_STRING, field.CPPTYPE_ENUM, field.CPPTYPE_MESSAGE):
-        return "string"
-    return "boolean" if field.cpp_type == field.CPPTYPE_BOOL else "number"
+    texts = dict.fromkeys(("bytes", "Duration", "Timestamp"), "string")
+    return (texts | {"bigint": "number" if by_get else "string"}).get(kind := api.kind(field), kind)

@@ -42,12 +42,8 @@ def package(calls: list[Any], commented: bytes) -> str:
     """`commented` has the descriptors with their source information."""
     notes = _comments(commented)
     calls = [call for call in calls if call.containing_service.name == "Queues" or call.name == "Status"]
-    messages = {
-        message.full_name: message
-        for call in calls
-        for root in (call.input_type, call.output_type)
-        for message in filter(None, (root, *(api.inner(path[-1]) for path in api.paths(root))))
-    }
+    roots = (root for call in calls for root in (call.input_type, call.output_type))
+    messages = {message.full_name: message for message in api.within(roots)}
     parts = ['package api\n\nimport (\n\t"context"\n\t"log/slog"\n\t"time"\n)\n']
     parts += [_method(call, notes) for call in calls]
     for message in messages.values():

@@ -31,8 +31,7 @@ def files(all_calls: list[Any], header: str) -> dict[str, str]:
 
 
 def _within(messages: Iterable[Any]) -> dict[str, Any]:
-    found = (it for top in messages for it in (top, *(api.inner(path[-1]) for path in api.paths(top))))
-    return {message.name: message for message in found if message}
+    return {message.name: message for message in api.within(messages)}
 
 
 def _table(declaration: str, rows: dict[str, Any]) -> str:
@@ -59,17 +58,7 @@ def _field(field: Any) -> list[str]:
     if field.message_type and field.message_type.GetOptions().map_entry:
         return ["map", "plain"]
     is_optional = field.has_presence or field.enum_type
-    return [_kind(field), "list" if field.is_repeated else "optional" if is_optional else "plain"]
-
-
-def _kind(field: Any) -> str:
-    if field.message_type:
-        return str(field.message_type.name)
-    if field.cpp_type in (field.CPPTYPE_INT64, field.CPPTYPE_UINT64):
-        return "bigint"
-    if field.cpp_type in (field.CPPTYPE_STRING, field.CPPTYPE_ENUM):
-        return "bytes" if field.type == field.TYPE_BYTES else "string"
-    return "boolean" if field.cpp_type == field.CPPTYPE_BOOL else "number"
+    return [api.kind(field), "list" if field.is_repeated else "optional" if is_optional else "plain"]
 
 
 def _name(message: Any, is_input: bool) -> str:
@@ -84,7 +73,7 @@ def _interface(message: Any, *, is_input: bool) -> str:
         if field.enum_type:
             text = " | ".join(json.dumps(value.name) for value in field.enum_type.values if value.number)
         elif kind == "map":
-            text = f"Record<string, {_kind(field.message_type.fields_by_name['value'])}>"
+            text = f"Record<string, {api.kind(field.message_type.fields_by_name['value'])}>"
         elif api.inner(field):
             text = _name(field.message_type, is_input)
         if form == "list":

@@ -14,12 +14,12 @@ _CURE = 'put that under `if __name__ == "__main__":`'
 
 
 def main() -> None:
-    parser = _parser()
+    parser = argparse.ArgumentParser(prog="python -m ftqueue", description="Run the tasks of an ftqueue.App.")
+    parser.add_argument("app", metavar="MODULE[:NAME]", help="where the app is; NAME is `app` by default")
+    command.add_flags(parser)
     arguments = parser.parse_args()
-    if arguments.reload and (arguments.declare or arguments.until_empty):
-        parser.error("--reload is for a worker that keeps running")
-    if arguments.check and not arguments.declare:
-        parser.error("--check needs --declare")
+    if why := command.conflict(vars(arguments)):
+        parser.error(why)
     try:
         if arguments.check:
             sys.exit(int(command.print_drift(_load(parser, arguments.app), print)))
@@ -29,20 +29,6 @@ def main() -> None:
             command.work(lambda: _load(parser, arguments.app), vars(arguments), arguments.app.partition(":")[0])
     except (Error, ValueError) as error:
         sys.exit(f"error: {error}")
-
-
-def _parser() -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(prog="python -m ftqueue", description="Run the tasks of an ftqueue.App.")
-    add = parser.add_argument
-    add("app", metavar="MODULE[:NAME]", help="where the app is; NAME is `app` by default")
-    command.add_flags(parser)
-    add("--reload", action="store_true", help="restart when a .py file changes; for development")
-    add("--until-empty", action="store_true", help="exit once no job runs and no item is ready")
-    add("--check", action="store_true", help=command.CHECK_HELP)
-    add = parser.add_mutually_exclusive_group().add_argument
-    add("--no-declare", action="store_true", help="do not store settings and schedules")
-    add("--declare", action="store_true", help="only store settings and schedules, and delete outdated schedules")
-    return parser
 
 
 class _DuringImport(Hook):

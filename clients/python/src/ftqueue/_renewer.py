@@ -9,10 +9,10 @@ import threading
 import time
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Protocol
 
 from ._cancellations import Cancellations
+from ._plain.family import is_stopped
 from .client import Client
 from .errors import Denied, Error
 from .values import Item
@@ -136,6 +136,7 @@ def _renew(client: Client, held: dict[int, _Lease], parent: int) -> list[int]:
         for number, lease in held.copy().items()
         if now >= lease.began + lease.length / 3 and now < (lease.until or math.inf)
     }
+    # The items of a worker that a signal has stopped must go to others.
     if not due or is_stopped(parent):
         return []
     # Short leases cannot wait until a ping has found a paused replica.
@@ -146,14 +147,6 @@ def _renew(client: Client, held: dict[int, _Lease], parent: int) -> list[int]:
     for number in lost:
         held.pop(number, None)
     return lost
-
-
-def is_stopped(process: int) -> bool:
-    """Whether a signal has stopped the worker. Its items should then go to others. Works only on Linux."""
-    try:
-        return Path(f"/proc/{process}/stat").read_bytes().rpartition(b") ")[2].startswith(b"T")
-    except OSError:
-        return False
 
 
 def _read(held: dict[int, _Lease]) -> None:

@@ -275,21 +275,15 @@ class Parent(Waiter):
                 entry["through"] = page.results[-1].number
                 yield from self._save(entry, drop_results_through=0 if self._needs_results else entry["through"])
             if not page.more:
-                last: ResultPage = page
-                return last
+                return page
 
     def _results(self, after: int) -> Steps[ResultPage]:
         """Without the permission for a child's queue, the job waits until the worker has it."""
 
-        def listed() -> Steps[ResultPage | Denied]:
-            try:
-                return (yield from self.saver.results(after))
-            except Denied as error:
-                return error
-
-        page: ResultPage | Denied = yield from self._judged(listed())
+        page: ResultPage | Denied = yield from self._judged(self.saver.results(after))
         if isinstance(page, Denied):
             self._await_other_code(page.message)
+        self.saver.children = page.children
         return page
 
     def _read(self, results: Iterable[ChildResult], labels: Container[int]) -> Iterator[tuple[int | None, Any, int]]:

@@ -76,8 +76,8 @@ class Saver:
         finally:
             self._sending.release()
 
-    def results(self, after: int) -> Steps[ResultPage]:
-        """Raises `Denied` at once for a missing permission: a grant can take days, so the job leaves its slot."""
+    def results(self, after: int) -> Steps[ResultPage | Denied]:
+        """Returns the refusal at once for a missing permission: a grant can take days, so the job leaves its slot."""
 
         def listed() -> Steps[ResultPage | Denied]:
             try:
@@ -87,11 +87,7 @@ class Saver:
                     raise
                 return error
 
-        page: ResultPage | Denied = yield from self._persist(listed, 0)
-        if isinstance(page, Denied):
-            raise page
-        self.children = page.children
-        return page
+        return self._persist(listed, 0)
 
     def archive(self, length: int, of_failure: bool) -> Steps[bytes]:
         data = bytearray()

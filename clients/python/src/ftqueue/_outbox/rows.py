@@ -11,8 +11,8 @@ from .._flows import signals
 from .._plain import clock, convert
 from .._tasks import events, limits
 from .._tasks.app import App
+from .._tasks.hooks import around_send
 from .._tasks.task import Task
-from .._tasks.transaction import _LONGEST_SIGNAL
 from ..values import ItemOptions, NewItem
 from . import control
 
@@ -36,7 +36,7 @@ def of_jobs(app: App, task: Task[Any], items: list[NewItem]) -> Iterator[Rows]:
 def of_event(
     app: App, topic: str, arguments: Mapping[str, Any] | None, request_id: str | None, options: ItemOptions
 ) -> Iterator[Rows]:
-    with app._publishing(topic, arguments, request_id, options) as [item]:
+    with around_send(app._hooks, app._event(topic, arguments, request_id, options)) as [item]:
         try:
             events.check_topic(topic)
             row = _row(f"topic:{topic}", item, request_id, 0)
@@ -55,9 +55,7 @@ def of_call(app: App, task: Task[Any], key: str, signal: tuple[Any, object] | No
     fields = {"call": "cancel", **task._which(None, key)}
     if signal:
         name, body = signals.encoded(*signal)
-        limits.check_name("signal", name)
-        if len(body) > _LONGEST_SIGNAL:
-            raise ValueError(f"the value of the signal {name!r} has {len(body):,} bytes, but can have up to 16 KiB")
+        limits.check_signal(name, body)
         fields |= {"call": "signal", "name": name, "text": body.decode()}
     # A row with a request_id is a batch of its own.
     yield [{"target": f"queue:{task.queue}", "item": control.encode(fields), "request_id": fields["call"]}]

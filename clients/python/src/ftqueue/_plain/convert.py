@@ -162,6 +162,11 @@ def size(item: pb.NewItem) -> int:
     return item.ByteSize() + 4
 
 
+def stored_size(item: pb.NewItem) -> int:
+    """As a queue's `max_bytes` counts it."""
+    return len(item.body) + sum(len(f"{name}{text}".encode()) + 2 for name, text in item.headers.items())
+
+
 def batches(items: list[pb.NewItem]) -> Iterator[list[pb.NewItem]]:
     """Splits items into as few requests as the replicas' limits allow."""
     batch: list[pb.NewItem] = []

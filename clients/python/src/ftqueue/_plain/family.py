@@ -35,9 +35,20 @@ def kill(leader: int, supervisor: int) -> None:
         time.sleep(0.005)
 
 
+class Known:
+    """These processes and their descendants, each with the time of its start. A later process can get the same id."""
+
+    def __init__(self, pids: set[int]) -> None:
+        self._began = {pid: _start_time(pid) for pid in descendants(pids)}
+
+    def living(self) -> set[int]:
+        """With the descendants that they have got since."""
+        return descendants({pid for pid, began in self._began.items() if _start_time(pid) == began})
+
+
 def descendants(pids: set[int]) -> set[int]:
     """Those that live: these processes, and their descendants."""
-    living = _living()
+    living = _living() if pids else {}
     return _with_descendants(living, pids & living.keys())
 
 
@@ -46,7 +57,12 @@ def lives(pid: int) -> bool:
     return sys.platform != "linux" or bool(_status(pid))
 
 
-def start_time(pid: int) -> int | None:
+def is_stopped(pid: int) -> bool:
+    """Whether a signal has stopped it. Only Linux shows that."""
+    return _stat(pid)[:1] == [b"T"]
+
+
+def _start_time(pid: int) -> int | None:
     """In ticks since the boot. None if there is no such process."""
     return int(fields[19]) if (fields := _stat(pid)) else None
 

@@ -97,11 +97,6 @@ class _Send:
     sent_until: float | None = None
     error: Exception | None = None
 
-    @property
-    def size(self) -> int:
-        """As a queue's `max_bytes` counts it."""
-        return len(self.item.body) + sum(len(f"{name}{text}".encode()) + 2 for name, text in self.item.headers.items())
-
     def deadline(self, progress: float) -> float:
         timeout = self.session.timeout
         since = self.began if self.session.is_strict else max(self.began, progress)
@@ -227,9 +222,9 @@ class _Merged:
         # Otherwise a full queue would cost two requests for each send. But one with a key may need no room.
         refused = [send for send in first if isinstance(send.error, Full)]
         if isinstance(error, Full) and refused:
-            smallest = min(refused, key=lambda send: send.size)
+            smallest = min(refused, key=lambda send: convert.stored_size(send.item))
             for send in second:
-                if not send.item.key and send.size >= smallest.size:
+                if not send.item.key and convert.stored_size(send.item) >= convert.stored_size(smallest.item):
                     send.fail(smallest.error or error)
         await self._deliver(second)
 

@@ -24,7 +24,7 @@ _FRESH = (
     f"import json, os, sys; sys.path[:], *plan = json.loads(os.environ.pop('{_PLAN}')); "
     f"import {__name__} as it; it.resume(*plan)"
 )
-CHECK_HELP = "with --declare: change nothing, print how the cluster differs, and exit with 1 if there is drift"
+_CHECK_HELP = "with --declare: change nothing, print how the cluster differs, and exit with 1 if there is drift"
 _KILL_AFTER = 600.0
 _RETIRED_EACH = 4
 _UNITS = {"MB": 10**6, "GB": 10**9, "MIB": 1 << 20, "GIB": 1 << 30}
@@ -44,6 +44,20 @@ def add_flags(parser: argparse.ArgumentParser) -> None:
     add("--max-backoff", type=float, metavar="SECONDS", help="slow down a failing task, by up to this pause (off)")
     add("--shutdown-timeout", type=float, metavar="SECONDS", help="stop running jobs this long after SIGTERM (never)")
     add("--health", metavar="HOST:PORT", help="answer /livez and /readyz over HTTP")
+    add("--reload", action="store_true", help="restart when a .py file changes; for development")
+    add("--until-empty", action="store_true", help="exit once no job runs and no item is ready")
+    add("--check", action="store_true", help=_CHECK_HELP)
+    add("--no-declare", action="store_true", help="do not store settings and schedules")
+    add("--declare", action="store_true", help="only store settings and schedules, and delete outdated schedules")
+
+
+def conflict(flags: Mapping[str, Any]) -> str:
+    """Empty if the flags fit together."""
+    if flags["reload"] and (flags["declare"] or flags["until_empty"]):
+        return "--reload is for a worker that keeps running, so not for --declare or --until-empty"
+    if flags["declare"] and flags["no_declare"]:
+        return "--declare and --no-declare exclude each other"
+    return "--check needs --declare" if flags["check"] and not flags["declare"] else ""
 
 
 def work(load: Callable[[], App], flags: Mapping[str, Any], module: str, *, is_loaded: bool = False) -> None:

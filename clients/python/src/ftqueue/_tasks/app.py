@@ -296,11 +296,6 @@ class App:
             task="", queue="", topic=topic, items=[item], endpoints=self.client._endpoints, _request_id=request_id
         )
 
-    def _publishing(
-        self, topic: str, arguments: Mapping[str, Any] | None, request_id: str | None, options: ItemOptions
-    ) -> contextlib.AbstractContextManager[list[NewItem]]:
-        return around_send(self._hooks, self._event(topic, arguments, request_id, options))
-
     def _publish_now(self, send: Send) -> Published:
         with around_send(self._hooks, send) as whole:
             return run(self._publish(send, whole))

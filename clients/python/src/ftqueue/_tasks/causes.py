@@ -113,9 +113,9 @@ def _place(errors: list[BaseException]) -> str:
     """The innermost frame of the user's code, in the first exception that has one."""
     stacks = [list(traceback.walk_tb(error.__traceback__)) for error in errors]
     foreign = [[entry for entry in stack if _is_foreign(entry[0])] for stack in stacks]
-    own = [[entry for entry in stack if not _is_installed(entry[0])] for stack in foreign]
+    own = [[entry for entry in stack if is_own(entry[0])] for stack in foreign]
     # An application can be installed like a library. It is then the package that the worker has called.
-    called = [[entry for entry in stack if _package(entry[0]) == _package(stack[0][0])] for stack in foreign]
+    called = [[entry for entry in stack if package(entry[0]) == package(stack[0][0])] for stack in foreign]
     for stack in filter(None, [*own, *called, *stacks]):
         frame, line = stack[-1]
         place = f"{frame.f_code.co_filename}:{line}, in {frame.f_code.co_name}"
@@ -123,8 +123,13 @@ def _place(errors: list[BaseException]) -> str:
     return ""
 
 
-def _package(frame: FrameType) -> str:
+def package(frame: FrameType) -> str:
     return str(frame.f_globals.get("__name__")).partition(".")[0]
+
+
+def is_own(frame: FrameType) -> bool:
+    """Whether it is in no library."""
+    return _is_foreign(frame) and not _is_installed(frame)
 
 
 def _is_installed(frame: FrameType) -> bool:
@@ -133,4 +138,4 @@ def _is_installed(frame: FrameType) -> bool:
 
 def _is_foreign(frame: FrameType) -> bool:
     """Whether it is neither Python's nor ours."""
-    return _package(frame) != "ftqueue" and (_is_installed(frame) or not frame.f_code.co_filename.startswith(_STANDARD))
+    return package(frame) != "ftqueue" and (_is_installed(frame) or not frame.f_code.co_filename.startswith(_STANDARD))

@@ -22,12 +22,10 @@ def end_processes() -> None:
     handles = [it for it in gc.get_objects() if issubclass(type(it), subprocess.Popen) and it not in forgotten]
     if not (handles := [it for it in handles if getattr(it, "pid", None) and it.poll() is None]):
         return
-    pids = {it.pid for it in handles}
-    descendants = {pid: family.start_time(pid) for pid in family.descendants(pids) - pids}
+    known = family.Known({it.pid for it in handles})
 
     def living() -> set[int]:
-        others = {pid for pid, began in descendants.items() if family.start_time(pid) == began}
-        return {it.pid for it in handles if it.poll() is None} | family.descendants(others)
+        return {it.pid for it in handles if it.poll() is None} | known.living()
 
     family.send_signal(living(), signal.SIGTERM)
     deadline = time.monotonic() + _PATIENCE

@@ -15,6 +15,7 @@ _SHORT_HEADERS = 4096
 # The most bytes of a body and its headers together.
 _MAX_PAYLOAD = convert.MAX_BYTES + _SHORT_HEADERS
 _MAX_AHEAD = 366 * 86_400
+_MAX_SIGNAL = 16 << 10
 
 
 def fits(item: NewItem, headers: Mapping[str, str]) -> bool:
@@ -42,6 +43,12 @@ def shortened(name: str) -> str:
 def check_name(what: str, name: str) -> None:
     if not 1 <= len(name.encode()) <= _MAX_NAME:
         raise ValueError(f"the name of a {what} must have 1 to {_MAX_NAME} bytes: {name!r}")
+
+
+def check_signal(name: str, body: bytes) -> None:
+    check_name("signal", name)
+    if len(body) > _MAX_SIGNAL:
+        raise ValueError(f"the value of the signal {name!r} has {len(body):,} bytes, but can have up to 16 KiB")
 
 
 def ahead(item: NewItem) -> float:

@@ -18,9 +18,7 @@ def never_fits(error: Full, rest: Sequence[NewItem]) -> bool:
     if error.reason != "QUEUE_AT_LIMIT" or "quota" in error.metadata:
         return False
     request = next(convert.batches(convert.new_items(rest[: convert.MAX_ITEMS])))
-    size = sum(
-        len(it.body) + sum(len(f"{name}{text}".encode()) + 2 for name, text in it.headers.items()) for it in request
-    )
+    size = sum(map(convert.stored_size, request))
     most, most_bytes = (
         int(text) if (text := error.metadata.get(it, "")).isdecimal() else 0 for it in ("limit", "limit_bytes")
     )

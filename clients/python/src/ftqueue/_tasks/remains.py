@@ -35,14 +35,7 @@ class Command:
         self._job = call.job
         process = call.offshoots.command and call.offshoots.command()
         self._process = process if process and process.pid and process.returncode is None else None
-        # Each with the time of its start, because a later process can get the same id.
-        self._known = (
-            {it: family.start_time(it) for it in family.descendants({self._process.pid})} if self._process else {}
-        )
-
-    def living(self) -> set[int]:
-        known = {pid for pid, began in self._known.items() if family.start_time(pid) == began}
-        return family.descendants(known) if known else known
+        self.living = family.Known({self._process.pid} if self._process else set()).living
 
     def terminate(self) -> None:
         if living := self.living():

@@ -1,15 +1,13 @@
 """Where a thread is just now, for the log and for the supervisor. It can have moved on by the time of the answer."""
 
 import contextlib
-import functools
-import os
 import platform
-import site
 import sys
-import sysconfig
 import threading
 import traceback
 from types import FrameType
+
+from .causes import is_own, package
 
 # The number of the system call.
 _FUTEX = {"x86_64": "202", "aarch64": "98"}
@@ -19,15 +17,19 @@ _IDLE = ("threading", "queue", "concurrent", "ftqueue")
 
 def place(thread: threading.Thread | None) -> str:
     """Its innermost frame, and the innermost one that is in no library."""
-    if not (places := [f"{it.f_code.co_filename}:{line} in {it.f_code.co_name}" for it, line in _stack(thread)]):
+    if not (stack := _stack(thread)):
         return ""
-    own = next((it for it in places if not it.startswith(_library_folders())), places[0])
-    return f" at {own}" if own == places[0] else f" at {places[0]}, called from {own}"
+    top, own = stack[0], next((it for it in stack if is_own(it[0])), stack[0])
+    return f" at {_line(*own)}" if own is top else f" at {_line(*top)}, called from {_line(*own)}"
+
+
+def _line(frame: FrameType, line: int) -> str:
+    return f"{frame.f_code.co_filename}:{line} in {frame.f_code.co_name}"
 
 
 def packages(thread: threading.Thread) -> list[str]:
     """That of each frame, the innermost first."""
-    return [str(frame.f_globals.get("__name__")).partition(".")[0] for frame, _ in _stack(thread)]
+    return [package(frame) for frame, _ in _stack(thread)]
 
 
 def waits_for_lock(thread: threading.Thread) -> bool:
@@ -42,10 +44,3 @@ def waits_for_lock(thread: threading.Thread) -> bool:
 def _stack(thread: threading.Thread | None) -> list[tuple[FrameType, int]]:
     top = sys._current_frames().get(thread.ident or 0) if thread else None
     return list(traceback.walk_stack(top)) if top else []
-
-
-@functools.cache
-def _library_folders() -> tuple[str, ...]:
-    folders = [sysconfig.get_path(name) for name in ("stdlib", "purelib", "platlib")]
-    folders += [*site.getsitepackages(), site.getusersitepackages()]
-    return (*(os.path.join(folder, "") for folder in folders), "<frozen ")

@@ -11,9 +11,6 @@ from ..errors import InvalidRequest
 from ..values import NewItem
 from . import events, limits
 
-# In bytes.
-_LONGEST_SIGNAL = 16 << 10
-
 
 def is_open() -> bool:
     """Whether the caller is inside a transaction, other than that of a `TestCase`."""
@@ -42,9 +39,7 @@ def check_event(topic: str, item: NewItem, request_id: str | None) -> None:
 
 def check_signal(name: str, body: bytes, request_id: str | None) -> None:
     with _before_commit(f"the signal {name!r}", request_id):
-        limits.check_name("name", name)
-        if len(body) > _LONGEST_SIGNAL:
-            raise ValueError(f"its value has {len(body):,} bytes, but the limit is {_LONGEST_SIGNAL:,}")
+        limits.check_signal(name, body)
 
 
 @contextlib.contextmanager

@@ -108,6 +108,7 @@ class Worker:
         self._deadline: asyncio.TimerHandle | None = None
         self._pace = Pace(max_backoff, tasks)
         self._rounds: asyncio.Task[None] | None = None
+        self._lost, self._cancelled = (functools.partial(self._stop, why) for why in (LOST, CANCELLED))
         self._host, self._keeper = (
             self._in_this_process(runs, concurrency)
             if isinstance(runs, Mapping)
@@ -417,13 +418,10 @@ class Worker:
             return "it is starting"
         return self._host.why_not_live() or ("" if self._host.slots() > 0 else "no process can take a job")
 
-    def _lost(self, lease: int) -> None:
+    def _stop(self, why: str, lease: int) -> None:
+        """For the keeper's thread."""
         with contextlib.suppress(RuntimeError):
-            self._loop.call_soon_threadsafe(self._runner.stop, lease, LOST)
-
-    def _cancelled(self, lease: int) -> None:
-        with contextlib.suppress(RuntimeError):
-            self._loop.call_soon_threadsafe(self._runner.stop, lease, CANCELLED)
+            self._loop.call_soon_threadsafe(self._runner.stop, lease, why)
 
 
 def _borrowers(queues: list[str], waiting: Iterable[tuple[str, list[str]]]) -> list[str]:

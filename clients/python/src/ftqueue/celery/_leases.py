@@ -11,7 +11,7 @@ from typing import NamedTuple
 from kombu.exceptions import OperationalError
 
 from .._cancellations import Cancellations
-from .._renewer import is_stopped
+from .._plain.family import is_stopped
 from ..errors import Denied, Error, Unavailable
 from ..values import Item
 from ._broker import Broker, Fate, Unreachable

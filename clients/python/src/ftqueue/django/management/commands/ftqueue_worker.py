@@ -27,18 +27,10 @@ class Command(BaseCommand):
 
     def add_arguments(self, parser: ArgumentParser) -> None:
         command.add_flags(parser)
-        add = parser.add_mutually_exclusive_group().add_argument
-        add("--reload", action="store_true", help="restart when a .py file changes; for development")
-        add("--until-empty", action="store_true", help="exit once no job runs and no item is ready")
-        add("--declare", action="store_true", help="only store settings and schedules, and delete outdated schedules")
-        parser.add_argument("--check", action="store_true", help=command.CHECK_HELP)
-        parser.add_argument("--no-declare", action="store_true", help="do not store settings and schedules")
 
     def handle(self, *_: str, **flags: Any) -> None:
-        if flags["declare"] and flags["no_declare"]:
-            raise CommandError("--declare and --no-declare exclude each other")
-        if flags["check"] and not flags["declare"]:
-            raise CommandError("--check needs --declare")
+        if why := command.conflict(flags):
+            raise CommandError(why)
         if not self._called_from_command_line:
             # A child would run the caller's whole program again, and would not see a test's database.
             if flags["processes"]:
