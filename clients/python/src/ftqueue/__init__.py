@@ -5,7 +5,7 @@
 
 import sys
 
-from . import _generated, _logger  # noqa: F401 - its logger must exist as early as `ftqueue`
+from . import _generated
 from ._flows.protocols import NewChild, Spawned
 from ._flows.signals import TypedSignal
 from ._flows.values import Joined, SpawnOptions, Waiting

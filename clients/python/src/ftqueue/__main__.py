@@ -7,8 +7,8 @@ import logging
 import sys
 
 from . import App, Error, Hook, Job, Send, add_hook, remove_hook
-from ._logger import enable_again
-from ._supervisor import command, logs
+from ._logger import FORMAT, enable_again, log
+from ._supervisor import command
 
 _CURE = 'put that under `if __name__ == "__main__":`'
 
@@ -43,7 +43,7 @@ class _DuringImport(Hook):
         remove_hook(self)
         enable_again()
         message = "the import calls app.run, so jobs run without this command's flags and supervisor: %s"
-        logging.getLogger("ftqueue").warning(message, _CURE)
+        log.warning(message, _CURE)
         return contextlib.nullcontext()
 
 
@@ -60,7 +60,7 @@ def _load(parser: argparse.ArgumentParser, place: str) -> App:
     if not isinstance(app, App):
         parser.error(f"{module} has no ftqueue.App named {name or 'app'}")
     # After the import, so that the app's own logging settings win.
-    logging.basicConfig(level=logging.INFO, format=logs.FORMAT)
+    logging.basicConfig(level=logging.INFO, format=FORMAT)
     enable_again()
     return app
 

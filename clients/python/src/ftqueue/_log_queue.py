@@ -21,8 +21,8 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-log = logging.getLogger("ftqueue")
-FORMAT = "%(asctime)s %(levelname)s %(name)s: %(message)s"
+from ._logger import FORMAT, log
+
 # In seconds: a log that is this far behind counts as blocked, and a process that exits waits this long for a line.
 _PATIENCE = 0.25
 _AT_EXIT = 5.0

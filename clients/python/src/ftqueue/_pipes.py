@@ -1,15 +1,13 @@
 """The reader of a worker's output can go, as `head` does, or `tee` at Ctrl-C. That is no reason for a job to fail."""
 
 import io
-import logging
 import os
 import sys
 import threading
 from typing import Any
 
 from . import _log_queue
-
-log = logging.getLogger("ftqueue")
+from ._logger import log
 
 
 def outlive_readers() -> None:

@@ -1,7 +1,6 @@
 """Renews leases: on a thread of a supervisor, or as the child of a `LeaseKeeper`, which speaks lines of JSON with it."""
 
 import json
-import logging
 import math
 import os
 import sys
@@ -12,12 +11,12 @@ from dataclasses import dataclass
 from typing import Protocol
 
 from ._cancellations import Cancellations
+from ._logger import log
 from ._plain.family import is_stopped
 from .client import Client
 from .errors import Denied, Error
 from .values import Item
 
-log = logging.getLogger("ftqueue")
 # Seconds between two checks of the leases. The shortest lease is renewed after a third of a second.
 _STEP = 0.1
 _WARN_EVERY = 10

@@ -3,7 +3,6 @@
 import contextlib
 import dataclasses
 import json
-import logging
 import os
 import subprocess
 import threading
@@ -11,13 +10,12 @@ import time
 from collections.abc import Callable, Iterable
 from typing import NamedTuple, Self
 
+from ._logger import log
 from ._plain.child import start as start_child
 from ._plain.convert import seconds
 from ._renewer import name_of
 from .client import BaseClient
 from .values import Item, Seconds
-
-log = logging.getLogger("ftqueue")
 
 
 class _Held(NamedTuple):

@@ -1,8 +1,8 @@
 """What flows add before and after a task's function."""
 
-import logging
 from typing import Any, cast
 
+from .._logger import log
 from .._plain import convert
 from .._plain.steps import Steps
 from .._tasks.job import FlowError, Job
@@ -13,8 +13,6 @@ from .batch import RESULTS, Batch
 from .checkpoint import pack, to_bytes
 from .parent import Parent
 from .values import BATCH, MAX_SAVED, Ending
-
-log = logging.getLogger("ftqueue")
 
 
 def leave(job: Job, error: BaseException | None) -> bool:

@@ -9,6 +9,7 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Iterator
 from typing import Any, NoReturn, TypeVar
 
+from .._logger import log
 from .._plain import items
 from .._plain.steps import Steps, run, run_async
 from .._tasks import outcome
@@ -26,7 +27,6 @@ from .pause import no_space, space_needed
 from .saver import Saver
 from .values import Ending, Waiting
 
-log = logging.getLogger("ftqueue")
 T = TypeVar("T")
 # A job that expires within so many seconds finishes at a stop. It could be dead before another worker gets it.
 _HAND_OVER = 3600

@@ -4,7 +4,6 @@ The handler never meets a step's function, whose annotation says how to read the
 saves the value's note, which names its classes.
 """
 
-import logging
 import sys
 from collections.abc import Iterator
 from typing import Any
@@ -13,12 +12,11 @@ from .._json.hints import is_converted
 from .._json.notes import parse, to_text
 from .._json.read import Reader
 from .._json.write import write
+from .._logger import log
 from .._tasks.job import Job
 from . import checkpoint
 from .checkpoint import NOTE, Entry
 from .log import Log
-
-log = logging.getLogger("ftqueue")
 
 
 def add_note(entry: Entry, value: object) -> None:

@@ -3,11 +3,11 @@
 import bisect
 import dataclasses
 import functools
-import logging
 import re
 from collections.abc import Callable, Container, Iterable, Iterator, Sequence
 from typing import Any, cast
 
+from .._logger import log
 from .._plain import pb
 from .._plain.steps import Steps
 from .._tasks.arguments import ReturnCodec
@@ -23,7 +23,6 @@ from .protocols import NewChild, Spawnable, Spawned
 from .values import LABEL, Ending, Joined, SpawnOptions, to_object
 from .waiter import Waiter
 
-log = logging.getLogger("ftqueue")
 _WINDOW = 10_000
 # No result has a higher number. A page after it has only the counts of the children, and needs no further permission.
 _PAST_ALL = 1 << 62

@@ -1,9 +1,9 @@
 """The worker's part when a run ends and its job is not done."""
 
 import dataclasses
-import logging
 import re
 
+from .._logger import log
 from .._plain import flows
 from .._plain.session import Session
 from .._plain.steps import Steps
@@ -12,8 +12,6 @@ from .._tasks.outcome import NOT_BEGUN, GiveBack
 from ..errors import Error, LeaseLost
 from ..values import Item
 from .values import Ending
-
-log = logging.getLogger("ftqueue")
 
 
 def pause(session: Session, job: Job, ending: Ending) -> Steps[GiveBack | None]:

@@ -1,20 +1,19 @@
 """The calls to the cluster that one run makes on its lease."""
 
 import contextvars
-import logging
 import math
 import threading
 import time
 from collections.abc import Callable
 from typing import Any, TypeVar
 
+from .._logger import log
 from .._plain import failure, flows, pb
 from .._plain.session import Session
 from .._plain.steps import Steps, Wait, run
 from ..errors import Denied, Error, Full, LeaseLost
 from ..values import Item, Progress, ResultPage, Saved
 
-log = logging.getLogger("ftqueue")
 T = TypeVar("T")
 # In seconds.
 _PROGRESS_EVERY = 1.0

@@ -1,12 +1,12 @@
 """A run's waits for signals and for times."""
 
-import logging
 import math
 from collections.abc import Sequence
 from datetime import UTC, datetime
 from typing import Any
 
 from .._json.hints import without_unknown
+from .._logger import log
 from .._plain import clock, convert
 from .._plain.steps import Steps
 from .._tasks.job import FlowError, Job, WaitTimeout
@@ -17,7 +17,6 @@ from .flow import Flow
 from .signals import converted, parsed
 from .values import Ending
 
-log = logging.getLogger("ftqueue")
 # In seconds: the longest wait, and how long a signal waits for a worker that can read it.
 _LONGEST = 366 * 86_400
 _PATIENCE = 3600

@@ -2,7 +2,6 @@
 
 import contextlib
 import dataclasses
-import logging
 import math
 import threading
 import time
@@ -11,6 +10,7 @@ from typing import TypedDict
 
 from google.protobuf.message import DecodeError
 
+from .._logger import log
 from .._plain import convert, pb
 from .._plain.steps import run
 from ..client import Client
@@ -21,7 +21,6 @@ from .health import serve_in_thread
 from .table import Locked, QueryFailed, Row, Table
 from .watchdog import Watchdog
 
-log = logging.getLogger("ftqueue")
 # In seconds. Each refusal takes the place of an answer that the replicas remember, so they must not come too often.
 _FIRST_PAUSE, _LONGEST_PAUSE = 0.1, 5.0
 _WARN_EVERY = 60

@@ -5,13 +5,12 @@ import logging
 from collections.abc import Iterable
 from typing import get_args
 
+from .._logger import log
 from ..values import Change, Filter, Item, Key, Moved, Page, State
 from . import convert, pb
 from .queues import MAX_TOUCHED, list_pages, warn_of_dead
 from .session import Session
 from .steps import Steps
-
-log = logging.getLogger("ftqueue")
 
 # The most ids of one request.
 _MOST_IDS = 10_000

@@ -1,18 +1,17 @@
 """The calls that manage queues, items and schedules. Each becomes a method of `Client` and of `AsyncClient`."""
 
-import logging
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, TypeVar, Unpack
 
 from google.protobuf.json_format import MessageToDict
 
+from .._logger import log
 from ..errors import NotFound
 from ..values import Item, Moved, NewItem, Page, Queue, QueueSettings, Schedule, State
 from . import convert, pb
 from .session import Session
 from .steps import Steps
 
-log = logging.getLogger("ftqueue")
 T = TypeVar("T")
 # The most that one request lists, removes, retries or moves.
 MAX_TOUCHED = 1_000

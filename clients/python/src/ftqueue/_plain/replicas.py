@@ -1,19 +1,18 @@
 """Which replica a client calls. All its calls share one link, until a try on that link fails."""
 
 import copy
-import logging
 import threading
 import time
 import weakref
 from concurrent.futures import Future
 
+from .._logger import log
 from ..errors import Error
 from . import failure, search
 from .settings import Settings
 from .steps import Steps, T, Wait
 from .transport.link import Link
 
-log = logging.getLogger("ftqueue")
 # Seconds between two refreshes of the cluster's endpoints.
 _LEARN_EVERY = 10
 # Seconds after which a response is late.

@@ -3,17 +3,16 @@
 import contextlib
 import functools
 import ipaddress
-import logging
 import os
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Self, TypedDict
 
+from .._logger import log
 from ..values import Seconds
 from .convert import seconds
 
-log = logging.getLogger("ftqueue")
 File = str | os.PathLike[str]
 Endpoints = str | Iterable[str] | None
 _LOCAL_CLUSTER = "127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003"

@@ -1,15 +1,13 @@
 """The calls for topics. Each becomes a method of `Client` and of `AsyncClient`."""
 
-import logging
 from typing import Unpack
 
+from .._logger import log
 from ..values import ItemOptions, NewItem, Page, Published, Subscription
 from . import convert, pb
 from .queues import list_pages
 from .session import Session
 from .steps import Steps
-
-log = logging.getLogger("ftqueue")
 
 
 def publish(

@@ -17,7 +17,7 @@ from collections.abc import Callable
 from typing import Any
 
 from .. import _log_queue
-from .._logger import enable_again
+from .._logger import enable_again, log
 from .._plain import family
 from .._tasks import helpers, offshoots, remains, stacks, stop_signals
 from .._tasks.app import App
@@ -30,7 +30,6 @@ from . import board, messages
 from .channel import Channel
 from .messages import Beat, Began, Blocker, Closed, Done, Ended, Exit, Leave, Log, Logged, Ready, Run, Stop, Stuck
 
-log = logging.getLogger("ftqueue")
 # Seconds between two heartbeats.
 _BEAT = 0.25
 

@@ -3,7 +3,6 @@
 import asyncio
 import contextlib
 import inspect
-import logging
 import math
 import os
 import subprocess
@@ -11,11 +10,11 @@ import sys
 import time
 from collections.abc import Callable
 
+from .._logger import log
 from .._plain import family
 from .attempt import ending
 from .process import Process
 
-log = logging.getLogger("ftqueue")
 # The longest pause after a start that failed, in seconds.
 _LONGEST_PAUSE = 30
 # After so many failed starts in a row without any child, the worker leaves the rest to its orchestrator.

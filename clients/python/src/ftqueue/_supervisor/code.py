@@ -1,14 +1,12 @@
 """What the supervisor knows of the application. Each child imports the code that is on disk when it starts."""
 
-import logging
 import weakref
 from collections.abc import Callable
 
+from .._logger import log
 from .._tasks.declared import Declared
 from .messages import Ready, TaskSummary
 from .process import Process
-
-log = logging.getLogger("ftqueue")
 
 
 class Code:

@@ -8,11 +8,11 @@ from collections.abc import AsyncIterator
 from dataclasses import dataclass
 
 from .. import _log_queue
+from .._logger import FORMAT, log
 from .children import Children
 from .messages import Log
 from .process import TROUBLE, Process
 
-FORMAT = _log_queue.FORMAT
 # A record waits for a child for so many seconds at most, and so many records wait. Others go to standard error.
 _WAIT = 15.0
 _WAITING = 1000
@@ -20,7 +20,7 @@ _WAITING = 1000
 
 @contextlib.asynccontextmanager
 async def relayed(children: Children) -> AsyncIterator[None]:
-    log, relay = logging.getLogger("ftqueue"), _Relay(children)
+    relay = _Relay(children)
     _log_queue.start()
     log.setLevel(logging.INFO)
     log.propagate = False

@@ -1,12 +1,12 @@
 """Which child runs which job, and how many children there are."""
 
 import asyncio
-import logging
 import math
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from .._logger import log
 from .._tasks import outcome
 from .._tasks.job import Job
 from .._tasks.outcome import NOT_BEGUN, GiveBack
@@ -17,7 +17,6 @@ from .code import Code
 from .messages import Drain
 from .process import BEGIN_WITHIN, LONG_BLOCKED, Process
 
-log = logging.getLogger("ftqueue")
 # In seconds: how often the children are checked, and after which silence of one the worker is not live.
 _TICK = 0.1
 _NOT_LIVE = 5.0

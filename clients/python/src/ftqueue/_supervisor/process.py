@@ -2,7 +2,6 @@
 
 import asyncio
 import contextlib
-import logging
 import math
 import os
 import socket
@@ -11,6 +10,7 @@ import threading
 import time
 from collections.abc import Callable
 
+from .._logger import log
 from .._plain import family
 from .._tasks import outcome
 from .._tasks.host import GRACE
@@ -19,7 +19,6 @@ from .attempt import Attempt, StuckAttempt, ending, judge
 from .channel import Channel
 from .messages import Beat, Began, Blocker, Closed, Done, Ended, Exit, Leave, Logged, Ready, Run, Stop, Stuck
 
-log = logging.getLogger("ftqueue")
 # In seconds. A job that cannot begin within this time goes back to its queue.
 BEGIN_WITHIN = 5.0
 # A child gets no jobs once it has been silent for this long.

@@ -2,13 +2,13 @@
 
 import asyncio
 import contextlib
-import logging
 import signal
 from collections.abc import Callable, Coroutine, Iterator, Mapping
 from typing import Any, ClassVar, Concatenate, ParamSpec, TypeVar, Unpack, overload
 
 from .. import _log_queue, _pipes
 from .._flows.values import ON_FAILURE
+from .._logger import log
 from .._plain import pb, topics
 from .._plain.settings import ClientOptions, Endpoints
 from .._plain.steps import Steps, run, run_async
@@ -30,7 +30,6 @@ from .signals import handle_signals
 from .task import Task, TaskDecorator, TaskOptions, TypedTask
 from .worker import Worker, WorkOptions
 
-log = logging.getLogger("ftqueue")
 _LONGEST_HANDLED = 100 - len(ON_FAILURE)
 P = ParamSpec("P")
 R = TypeVar("R")

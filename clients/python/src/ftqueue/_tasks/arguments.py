@@ -17,7 +17,6 @@ import contextlib
 import dataclasses
 import functools
 import json
-import logging
 import math
 from collections.abc import Callable, Generator, Mapping
 from typing import Any, Literal
@@ -29,11 +28,11 @@ from .._json.load import MISFITS, expect, load_argument
 from .._json.notes import parse, to_text
 from .._json.read import Reader
 from .._json.trial import Written, write_by_class, write_checked
+from .._logger import log
 from .._plain.convert import MAX_BYTES
 from ..values import NewItem
 from .limits import has_room
 
-log = logging.getLogger("ftqueue")
 # The header that names an item's task.
 HEADER = "task"
 TYPED = "ftqueue-typed"

@@ -6,7 +6,6 @@ import contextvars
 import functools
 import inspect
 import json
-import logging
 import os
 import sys
 import threading
@@ -20,6 +19,7 @@ from .._flows.attempt import check_queues, conclude, is_in_flow, leave, needs_pr
 from .._flows.coroutines import Root
 from .._flows.parent import Parent
 from .._flows.values import BATCH
+from .._logger import log
 from .._plain.steps import Steps, run, run_async
 from ..values import NewItem
 from .causes import leaves, longest_retry, only_retries
@@ -33,8 +33,6 @@ from .schedules import in_its_zone
 from .task import Owner, Task
 from .threads import Threads
 from .time_limit import TimeLimit
-
-log = logging.getLogger("ftqueue")
 
 
 class Call:
@@ -119,7 +117,7 @@ class Call:
             try:
                 yield arguments, jobs
             except TypeError as error:
-                _raise_if_unfit(task, job, arguments, error)
+                _raise_if_unfit(task, arguments, error)
                 raise
         except BaseException as error:
             exit_if_forked(self._worker, job.item.lease, error)
@@ -191,7 +189,7 @@ def _arguments(task: Task[Any], job: Job) -> tuple[dict[str, Any], batch.Batch |
         raise OtherCode(error, OTHER_CODE) from error.__cause__
 
 
-def _raise_if_unfit(task: Task[Any], job: Job, arguments: dict[str, Any], raised: TypeError) -> None:
+def _raise_if_unfit(task: Task[Any], arguments: dict[str, Any], raised: TypeError) -> None:
     """Only after the call, because a decorator can take other arguments than the signature shows.
 
     If the function has begun, the attempt counts.

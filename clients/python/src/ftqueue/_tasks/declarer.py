@@ -5,12 +5,12 @@ import contextlib
 import logging
 import secrets
 
+from .._logger import log
 from .._plain import pb
 from .._plain.session import Session
 from .._plain.steps import Steps, run_async
 from ..errors import Error
 
-log = logging.getLogger("ftqueue")
 # The cluster's queues with notes about the releases of apps.
 NOTES = "ftqueue.releases."
 _LEVELS = {pb.Notice.LEVEL_INFO: logging.INFO, pb.Notice.LEVEL_ERROR: logging.ERROR}

@@ -1,16 +1,14 @@
 """What `sys.exit` in a job ends: a process that the job has forked, but never the worker."""
 
 import asyncio
-import logging
 import os
 import sys
 import traceback
 from collections.abc import Coroutine
 from typing import Any
 
+from .._logger import log
 from .offshoots import LoopExecutor, current_lease
-
-log = logging.getLogger("ftqueue")
 
 
 def run_past_exits(main: Coroutine[Any, Any, None]) -> None:

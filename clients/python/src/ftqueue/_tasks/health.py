@@ -2,10 +2,10 @@
 
 import asyncio
 import contextlib
-import logging
 from collections.abc import AsyncIterator, Callable, Mapping
 
-log = logging.getLogger("ftqueue")
+from .._logger import log
+
 _MAX_CONNECTIONS = 16
 _MAX_REQUEST = 8 << 10
 _TIMEOUT = 5

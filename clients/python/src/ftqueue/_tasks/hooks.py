@@ -2,12 +2,12 @@
 
 import contextlib
 import dataclasses
-import logging
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
 from typing import TypeVar
 
+from .._logger import log
 from .._plain.steps import Steps
 from ..errors import InvalidRequest
 from ..values import NewItem
@@ -15,7 +15,6 @@ from .job import Job
 from .limits import fits, has_room
 from .options import Mistake
 
-log = logging.getLogger("ftqueue")
 T = TypeVar("T")
 # The headers of W3C, Zipkin, Jaeger, OpenTracing, X-Ray, Google, Datadog and Sentry.
 _OF_TRACE = re.compile(r"trace|baggage|^b3$|^x-b3-|^uberctx-|^x-datadog-", re.IGNORECASE)

@@ -3,12 +3,10 @@
 import contextlib
 import contextvars
 import inspect
-import logging
 from collections.abc import AsyncIterator, Callable
 
+from .._logger import log
 from .threads import Threads
-
-log = logging.getLogger("ftqueue")
 
 
 class Lifespan:

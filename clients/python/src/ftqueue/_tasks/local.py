@@ -5,7 +5,6 @@ and only the end of the process ends its work.
 """
 
 import asyncio
-import logging
 import os
 import time
 from collections import Counter
@@ -13,6 +12,7 @@ from collections.abc import Callable, Mapping
 from concurrent.futures import BrokenExecutor
 from typing import Any
 
+from .._logger import log
 from ..errors import Error
 from ..values import Item
 from . import offshoots, outcome, remains
@@ -27,7 +27,6 @@ from .threads import Threads
 from .time_limit import Stalls, TimeLimit, reached
 from .watch import Watch
 
-log = logging.getLogger("ftqueue")
 # A job can block the process in ways that are not traced to it. So its limit moves only this often.
 _EXTENSIONS = 3
 # The least seconds between two looks at a limit that is paused.

@@ -5,6 +5,7 @@ import logging
 import random
 from typing import Any
 
+from .._logger import log
 from .._plain.convert import seconds
 from .._plain.items import stored_error
 from ..values import Item, Misfit
@@ -14,7 +15,6 @@ from .job import Job, Refused, Reject, Retry, Snooze
 from .misfit import OtherCode
 from .options import Mistake, WrongType
 
-log = logging.getLogger("ftqueue")
 # Why a worker stops a job, besides its time limit.
 FORCED = "stopped, because its worker had to end"
 LOST = "stopped, because its lease was lost"

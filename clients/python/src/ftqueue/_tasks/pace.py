@@ -3,15 +3,14 @@
 Failing is usually quicker than working, so a broken worker would otherwise take most items and use up their attempts.
 """
 
-import logging
 import time
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
+from .._logger import log
 from .host import TaskFacts
 from .job import Job
 
-log = logging.getLogger("ftqueue")
 # How many different items must fail in a row. An item that fails again says nothing new about the task.
 _SUSPICIOUS = 3
 _FIRST_PAUSE = 0.5

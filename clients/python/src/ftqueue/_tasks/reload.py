@@ -2,7 +2,6 @@
 
 import asyncio
 import importlib.util
-import logging
 import os
 import signal
 import subprocess
@@ -12,11 +11,11 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import NoReturn
 
+from .._logger import log
 from .app import App
 from .signals import handle_signals
 from .worker import WorkOptions
 
-log = logging.getLogger("ftqueue")
 # Seconds between two looks at the files.
 _POLL = 0.5
 # On Windows, `exec` starts a detached process, and joins its arguments without quotes.

@@ -5,7 +5,6 @@ import atexit
 import contextlib
 import gc
 import inspect
-import logging
 import os
 import signal
 import sys
@@ -13,13 +12,13 @@ import threading
 import time
 from collections.abc import Callable
 
+from .._logger import log
 from .._plain import family
 from . import tracebacks
 from .call import Call
 from .causes import free_frames
 from .stacks import place
 
-log = logging.getLogger("ftqueue")
 # Seconds between two looks.
 _POLL = 0.1
 _MOST_NAMES = 5

@@ -1,10 +1,10 @@
 """Running jobs: each from its item to its ack or release."""
 
 import asyncio
-import logging
 from collections.abc import Callable, Mapping
 
 from .._flows.values import ON_FAILURE
+from .._logger import log
 from .._renewer import Keeper
 from ..values import Item
 from . import outcome
@@ -17,7 +17,6 @@ from .outcome import GiveBack
 from .pace import Pace
 from .settle import Settler
 
-log = logging.getLogger("ftqueue")
 # Seconds until a job that cannot start here now is offered again.
 _LATER = 1.0
 

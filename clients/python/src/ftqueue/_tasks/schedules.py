@@ -2,14 +2,12 @@
 
 import dataclasses
 import functools
-import logging
 import zoneinfo
 from datetime import tzinfo
 
+from .._logger import log
 from ..values import Item
 from .arguments import ZONE
-
-log = logging.getLogger("ftqueue")
 
 
 def in_its_zone(item: Item) -> Item:

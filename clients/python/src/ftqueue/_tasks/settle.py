@@ -3,7 +3,6 @@
 import asyncio
 import contextlib
 import dataclasses
-import logging
 import math
 import time
 from collections import Counter
@@ -13,6 +12,7 @@ from typing import TypeVar
 from .._flows import values
 from .._flows.pause import no_space, pause
 from .._flows.values import Ending
+from .._logger import log
 from .._plain.failure import locks_out
 from .._plain.steps import run_async
 from ..client import AsyncClient
@@ -25,7 +25,6 @@ from .piggyback import Piggyback
 from .together import Together
 from .tracebacks import Tracebacks
 
-log = logging.getLogger("ftqueue")
 T = TypeVar("T")
 # In seconds.
 _PAUSE = 0.5

@@ -3,7 +3,6 @@
 import contextlib
 import copy
 import inspect
-import logging
 import re
 import string
 from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
@@ -28,6 +27,7 @@ from .._flows.protocols import NewChild
 from .._flows.signals import TypedSignal
 from .._flows.values import BATCH, Joined
 from .._json.hints import signature_of
+from .._logger import log
 from .._plain import convert, flows, pb, queues
 from .._plain.items import push
 from .._plain.status import JobStatus, look_up, status_of
@@ -43,7 +43,6 @@ from .job import Job
 from .options import Mistake, WrongType, check_due, check_for_events, check_names, check_plain, check_types, kept_keys
 from .signature import Binder, check_ran, signature_without_job
 
-log = logging.getLogger("ftqueue")
 P = ParamSpec("P")
 Q = ParamSpec("Q")
 R = TypeVar("R")

@@ -3,20 +3,19 @@
 import asyncio
 import contextlib
 import contextvars
-import logging
 import os
 import signal
 import threading
 import time
 
 from .. import _log_queue
+from .._logger import log
 from .call import Call
 from .job import JobStopped
 from .remains import listed
 from .stacks import packages, place
 from .time_limit import reached
 
-log = logging.getLogger("ftqueue")
 # In seconds: between two looks, and between two lines about the same block.
 _LOOK = 0.25
 _REPEAT = 60.0

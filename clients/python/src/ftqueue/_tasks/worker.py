@@ -3,7 +3,6 @@
 import asyncio
 import contextlib
 import functools
-import logging
 import math
 import os
 import socket
@@ -11,6 +10,7 @@ import time
 from collections.abc import Awaitable, Iterable, Mapping, Sequence
 from typing import Any, TypedDict
 
+from .._logger import log
 from .._plain.convert import MAX_ITEMS, seconds
 from .._plain.steps import run_async
 from .._plain.transport.poll import Poll
@@ -32,7 +32,6 @@ from .settle import Settler
 from .task import Task
 from .threads import Threads
 
-log = logging.getLogger("ftqueue")
 CONCURRENCY = 8
 _MAX_QUEUES = 8
 # In seconds: the wait of a Receive, and that of a worker whose Receive does not name all its queues.

@@ -10,7 +10,6 @@ answers. The agent runs while it has lines.
 
 import atexit
 import contextlib
-import logging
 import os
 import socket
 import subprocess
@@ -23,6 +22,7 @@ from typing import Any
 
 from kombu.exceptions import OperationalError
 
+from .._logger import log
 from .._plain import child
 from . import _celery
 from ._broker import Refused, Unreachable
@@ -33,7 +33,6 @@ from ._options import Options
 from ._service import Service
 from ._warnings import warn
 
-log = logging.getLogger("ftqueue")
 _ENDED = "the process that receives tasks has ended"
 # Seconds that a warm shutdown waits for its last acks, and that are left of those once a cold shutdown begins.
 _PATIENCE = 300

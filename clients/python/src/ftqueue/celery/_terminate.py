@@ -1,6 +1,5 @@
 """Stops tasks in a worker's main process: cancelled ones, as `revoke(terminate=True)` would, and prefetched ones."""
 
-import logging
 import weakref
 from datetime import UTC, datetime
 from typing import Any
@@ -9,10 +8,10 @@ from celery import signals
 from celery.concurrency.base import BasePool
 from celery.worker import state
 
+from .._logger import log
 from . import _celery
 from ._leases import Cancelled
 
-log = logging.getLogger("ftqueue")
 # Celery 5.5 checks a request again only if its id is revoked or it can expire.
 _NEVER = datetime(9000, 1, 1, tzinfo=UTC)
 # Celery gives a transport no other way to the pool.

@@ -1,12 +1,11 @@
 """Warnings about messages that can be lost without harm to any task."""
 
-import logging
 import math
 import time
 
+from .._logger import log
 from ._broker import Refused
 
-log = logging.getLogger("ftqueue")
 # In seconds.
 _EVERY = 10
 # By whether the error is a refusal.

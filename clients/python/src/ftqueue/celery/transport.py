@@ -4,7 +4,6 @@ import contextlib
 import functools
 import importlib.util
 import itertools
-import logging
 import random
 import re
 import selectors
@@ -19,6 +18,7 @@ from kombu.transport import virtual
 from kombu.transport.base import to_rabbitmq_queue_arguments
 from kombu.utils.uuid import uuid
 
+from .._logger import log
 from . import _celery, _envelope, _names
 from ._agent import Agent, Line
 from ._broker import Broker, Fate, Refused, Unreachable
@@ -35,7 +35,6 @@ from ._warnings import warn
 if _HAS_CELERY := importlib.util.find_spec("celery") is not None:
     from . import _late_acks, _terminate
 
-log = logging.getLogger("ftqueue")
 # By Options.key. All connections of a process share a client, so only one of them has to find out that a replica hangs.
 _brokers: dict[object, Broker] = {}
 # Seconds for which events gather between two calls of Receive. With gossip, each worker gets the heartbeats of all.

@@ -3,7 +3,6 @@
 import asyncio
 import contextvars
 import functools
-import logging
 import sys
 from collections.abc import Callable
 from types import FrameType
@@ -13,10 +12,10 @@ from django.conf import settings
 from django.db import connections
 
 from .. import NewItem, Task, Unavailable
+from .._logger import log
 from .._tasks import transaction
 from . import _open
 
-log = logging.getLogger("ftqueue")
 P = ParamSpec("P")
 # For each `FakeCluster` in use: the callbacks since its start, each with the connection for whose commit it waits.
 fakes: list[list[tuple[Any, Callable[[], None]]]] = []

@@ -1,7 +1,6 @@
 """Which transactions a send must wait for."""
 
 import functools
-import logging
 import threading
 import weakref
 from typing import Any
@@ -10,7 +9,8 @@ from asgiref.sync import AsyncToSync
 from django.db import connections
 from django.db.backends.signals import connection_created
 
-log = logging.getLogger("ftqueue")
+from .._logger import log
+
 # Django hides a thread's connections from a coroutine, even from one that the thread waits for inside `atomic`.
 _by_thread = weakref.WeakKeyDictionary[threading.Thread, weakref.WeakSet[Any]]()
 # Of psycopg's `TransactionStatus`.

@@ -1,12 +1,12 @@
 """What a worker needs of PostgreSQL."""
 
-import logging
 import weakref
 from typing import Any
 
 from django import db
 
-log = logging.getLogger("ftqueue")
+from .._logger import log
+
 _INTERVAL = "1s"
 # A pooler such as PgBouncer makes up its process id. Behind it, the setting would reach the sessions of others.
 _SET_INTERVAL = """SELECT set_config(name, %s, false) FROM pg_settings

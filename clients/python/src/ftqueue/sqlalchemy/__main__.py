@@ -10,6 +10,7 @@ from typing import Any
 
 import sqlalchemy as sa
 
+from .._logger import FORMAT
 from .._outbox import command
 from . import Outbox, RelayOptions
 
@@ -26,7 +27,7 @@ def main() -> None:
     if not isinstance(getattr(engine, "sync_engine", engine), sa.Engine):
         parser.error(f"{flags.engine} is not an Engine or an AsyncEngine")
     # After the import, so that the app's own logging settings win.
-    logging.basicConfig(level=logging.INFO, format="%(asctime)s %(levelname)s %(name)s: %(message)s")
+    logging.basicConfig(level=logging.INFO, format=FORMAT)
     try:
         with command.until_signal(vars(flags)) as options:
             if isinstance(engine, sa.Engine):

@@ -11,8 +11,8 @@ from django.core.management import BaseCommand, CommandError
 from django.utils.module_loading import autodiscover_modules
 
 from .... import App, Error
-from ...._logger import enable_again
-from ...._supervisor import command, logs
+from ...._logger import FORMAT, enable_again, log
+from ...._supervisor import command
 from ...._tasks.worker import CONCURRENCY
 from ..._postgres import warn_of_small_pools
 from ..._project import get_app
@@ -63,9 +63,9 @@ class Command(BaseCommand):
             add_tasks(app)
         enable_again()
         # Only if the project's LOGGING sends these lines nowhere. A handler at the root would double Django's lines.
-        if not (log := logging.getLogger("ftqueue")).hasHandlers():
+        if not log.hasHandlers():
             handler = logging.StreamHandler()
-            handler.setFormatter(logging.Formatter(logs.FORMAT))
+            handler.setFormatter(logging.Formatter(FORMAT))
             log.addHandler(handler)
             log.setLevel(log.level or logging.INFO)
         return app
