@@ -18,6 +18,9 @@ import (
 // How long a function has to return after its context has ended.
 const grace = 5 * time.Second
 
+// jobKey marks the context of a running job.
+type jobKey struct{}
+
 // newJob holds the item's lease from now on, and returns the job's context.
 func (w *Worker) newJob(item api.Item) (context.Context, *Job) {
 	job := &Job{Item: item, worker: w, handler: w.handlerOf(&item), ended: make(chan struct{})}
@@ -27,7 +30,7 @@ func (w *Worker) newJob(item api.Item) (context.Context, *Job) {
 		job.DueTime, job.flow.readsOtherwise = item.DueTime.In(zone), true
 	}
 	job.saver.size = len(value(item.Saved).Checkpoint)
-	ctx, stop := context.WithCancelCause(context.WithValue(w.working, jobKey{}, job))
+	ctx, stop := context.WithCancelCause(context.WithValue(w.working, jobKey{}, true))
 	job.untimed, job.stop = ctx, stop
 	job.prepareFlow()
 	w.keeper.hold(job)

@@ -122,16 +122,13 @@ func TestAForgottenNameIsReplacedOnlyIfNoTryCanHaveCounted(t *testing.T) {
 	s.equal(names[2].Number == 1 && names[2].Client != names[0].Client, true)
 }
 
-func TestAReplicaWithoutConnectIsNamedOrPassed(t *testing.T) {
+func TestAServerWithoutConnectIsPassed(t *testing.T) {
 	grpc := func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/grpc")
 		w.Header().Set("Grpc-Status", "12")
 	}
 	other := mock(t, map[string]http.HandlerFunc{"health": grpc, "CheckRelease": grpc})
-	s := newSite(t, connect(t, other))
-	err := s.client.Publish(s.ctx, "news", nil)
-	s.is(err, ftqueue.ErrUnsupported)
-	s.has(err.Error(), "speaks only gRPC")
+	s := newSite(t, nil)
 	s.is(connect(t, other, mock(t, nil)).Publish(s.ctx, "news", nil), nil)
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log"
-	"net/http/httptest"
 	"os"
 	"slices"
 	"strings"
@@ -47,7 +46,6 @@ func TestEachRefusalAtASendOrADefinitionHasItsCure(t *testing.T) {
 
 func TestEachRefusalInAJobHasItsCure(t *testing.T) {
 	t.Parallel()
-	// In a bubble no call takes time, so the short timeout below ends only while its job waits.
 	inBubble(t, func(s *site, _ *proxy) {
 		text := ftqueue.NewResultTask[number, string]("text", ftqueue.Queue(s.queue), keep)
 		text.Handle(s.worker, func(_ context.Context, _ *ftqueue.Job, size number) (string, error) {
@@ -63,17 +61,6 @@ func TestEachRefusalInAJobHasItsCure(t *testing.T) {
 			}
 			return 0, err
 		}), 0), "used twice: give each step and spawn its own")
-
-		squares := s.task("square", square, keep)
-		waiter := s.task("waiter", func(ctx context.Context, job *ftqueue.Job, _ int) (int, error) {
-			ctx, cancel := context.WithTimeout(ctx, 30*time.Millisecond)
-			defer cancel()
-			return squares.Result(ctx, job.Client(), s.send(squares, 2, ftqueue.Delay(time.Hour)))
-		})
-		s.send(waiter, 0)
-		s.send(waiter, 0)
-		s.drain()
-		s.equal(strings.Count(s.log.String(), "the workers deadlock: use FanOut"), 1)
 	})
 }
 
@@ -86,16 +73,6 @@ func TestAParentWhoseChildWasRemovedNamesTheRetryFromTheStart(t *testing.T) {
 	s.drain()
 	must(s.client.API.RemoveItems(s.ctx, api.RemoveItemsRequest{Queue: s.queue, IDs: []uint64{id + 1}}))
 	s.isDeadAfterwards(id, "retry from the start")
-}
-
-func TestAClientWhoseOnlyReplicaIsDownSaysToListAll(t *testing.T) {
-	gone := httptest.NewServer(nil)
-	gone.Close()
-	client := must(ftqueue.NewClient(ftqueue.Config{Endpoints: []string{gone.Listener.Addr().String()}, Timeout: 2 * time.Second}))
-	defer client.Close()
-	if err := client.Publish(t.Context(), "news", nil); !strings.Contains(fmt.Sprint(err), "list them all in the endpoints") {
-		t.Fatal(err)
-	}
 }
 
 func (s *site) isDeadAfterwards(id uint64, text string) {

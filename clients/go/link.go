@@ -99,7 +99,7 @@ func (l *link) open(ctx context.Context, transport *http.Transport) (err error) 
 	if err != nil {
 		return err
 	}
-	l.serves = health.StatusCode == http.StatusOK && !speaksOnlyGRPC(health)
+	l.serves = health.StatusCode == http.StatusOK
 	// Some proxies close each connection after one request.
 	if l.conn.Available() == 0 {
 		l.close()
@@ -173,10 +173,6 @@ func (l *link) lost(reason, why string) *Error {
 }
 
 func (l *link) refusal(response *http.Response, body []byte) *Error {
-	if speaksOnlyGRPC(response) {
-		message := "the replica at " + l.endpoint + " speaks only gRPC, but this library speaks Connect"
-		return notExecuted("unimplemented", tooOld, message)
-	}
 	err := new(Error)
 	if json.Unmarshal(body, err) != nil || err.Reason == "" || err.Code == "" {
 		return l.ofProxy(response.StatusCode, body)
@@ -208,8 +204,4 @@ func (l *link) ofProxy(status int, body []byte) *Error {
 	}
 	err.Metadata = map[string]string{"http_status": strconv.Itoa(status)}
 	return err
-}
-
-func speaksOnlyGRPC(response *http.Response) bool {
-	return response.Header.Get("Grpc-Status") != "" || response.StatusCode == http.StatusUnsupportedMediaType
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"time"
 
 	"ftqueue/api"
@@ -96,15 +95,11 @@ func (t ResultTask[A, R]) wait(ctx context.Context, client *Client, id uint64, k
 	if id == 0 && key == "" {
 		return none, invalid("no job has the id 0 or an empty key: if its send was skipped, use ResultByKey with that send's key")
 	}
-	for began, isFirst := time.Now(), true; ; isFirst = false {
+	for began := time.Now(); ; {
 		asked, wait := time.Now(), longestWait
 		if deadline, has := ctx.Deadline(); has {
 			// A call that the deadline cuts off would look like an outage.
 			wait = max(min(wait, time.Until(deadline)-shortestTry), 0)
-		}
-		if isFirst && ctx.Value(jobKey{}) != nil {
-			// The warning must come before the wait.
-			wait = 0
 		}
 		found, err := t.spec.lookUp(ctx, client, id, key, wait)
 		switch {
@@ -122,7 +117,6 @@ func (t ResultTask[A, R]) wait(ctx context.Context, client *Client, id uint64, k
 		default:
 			// Otherwise it would never end for a key that is sent again and again.
 			id = found.ID
-			warnOfWaitInJob(ctx)
 		}
 		// The cluster can end a wait early.
 		if pause := min(max(time.Since(began)/5, 10*time.Millisecond), time.Second); !sleep(ctx, pause-time.Since(asked)) || ctx.Err() != nil {
@@ -130,18 +124,6 @@ func (t ResultTask[A, R]) wait(ctx context.Context, client *Client, id uint64, k
 				return none, ctx.Err()
 			}
 			return none, errors.Join(ctx.Err(), err)
-		}
-	}
-}
-
-// jobKey finds the running job in its context.
-type jobKey struct{}
-
-// warnOfWaitInJob is no refusal, because it works while other slots are free.
-func warnOfWaitInJob(ctx context.Context) {
-	if job, ok := ctx.Value(jobKey{}).(*Job); ok {
-		if _, isTold := job.worker.waiters.LoadOrStore(job.handler, true); !isTold {
-			job.log(slog.LevelWarn, "waits for a result in its slot. If all slots do, the workers deadlock: use FanOut, or Spawn and Join")
 		}
 	}
 }

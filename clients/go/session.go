@@ -148,11 +148,6 @@ func (s *session) tryAll(ctx context.Context, call api.Call, response any) *Erro
 	if maybeExecuted && result.Outcome == OutcomeNotExecuted && !isInvalid {
 		result.Outcome = OutcomeUnknown
 	}
-	if result.Reason == "NOT_CONNECTED" && len(s.known()) == 1 {
-		withCure := *result
-		withCure.Message += "; if the cluster has more replicas, list them all in the endpoints"
-		return &withCure
-	}
 	return result
 }
 

@@ -181,8 +181,6 @@ func (j *Job) await(ctx context.Context, e *entry, wait api.SignalWait, read fun
 	switch {
 	case e.Value != nil || e.TimedOut:
 		return nil
-	case value(wait.Timeout) > longestDelay:
-		return j.mistake("%v: a job cannot wait for more than 366 days", e.callID)
 	case !isNew && value(begun).Name == e.Name && value(begun).State == api.WaitStateTimedOut:
 		e.TimedOut = true
 		return j.record(ctx, e, api.SaveRequest{FinishedStep: true})

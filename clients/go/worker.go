@@ -58,10 +58,8 @@ type Worker struct {
 	settings   map[string]api.SetQueueRequest
 	schedules  []api.Schedule
 	tracebacks tracebacks
-	// The tasks that were warned of because they wait for a result.
-	waiters sync.Map
-	keeper  keeper
-	acks    acks
+	keeper     keeper
+	acks       acks
 	// The cancel function of working, while the worker runs.
 	abort  atomic.Pointer[context.CancelCauseFunc]
 	warned atomic.Int64
