@@ -25,7 +25,9 @@ type jobKey struct{}
 func (w *Worker) newJob(item api.Item) (context.Context, *Job) {
 	job := &Job{Item: item, worker: w, handler: w.handlerOf(&item), ended: make(chan struct{})}
 	job.Task = cmp.Or(job.handler.defaults.Task, shortened(item.Headers[taskHeader]))
-	job.saver.version, job.saver.children = value(item.Saved).Version, value(value(item.Saved).Children)
+	job.saver.version = value(item.Saved).Version
+	job.saver.children.Store(value(item.Saved).Children)
+	job.saver.open, job.saver.end = context.WithCancel(context.Background())
 	if zone := zoneOf(item); zone != nil && !item.DueTime.IsZero() {
 		job.DueTime, job.flow.readsOtherwise = item.DueTime.In(zone), true
 	}
@@ -145,12 +147,14 @@ func (j *Job) guard(function func() error, report func(error)) {
 
 // awaitReturn gives the function its grace period. The time in which a step is saved does not count.
 func (j *Job) awaitReturn(ctx context.Context, ended <-chan error) error {
-	began, before := time.Now(), j.flow.saving.total()
-	for left := grace; left > 0; left = grace - time.Since(began) + j.flow.saving.total() - before {
+	for left := grace; left > 0; {
 		select {
 		case err := <-ended:
 			return err
-		case <-time.After(max(left, poll)):
+		case <-time.After(poll):
+			if !j.flow.isSaving.Load() {
+				left -= poll
+			}
 		}
 	}
 	err := j.abandon()

@@ -433,7 +433,7 @@ func (j *Job) listResults(ctx context.Context, after uint64, join *api.Join) (pa
 	case err != nil:
 		return nil, j.failed("list the results of its children", err)
 	}
-	j.saver.setCounts(page.Children)
+	j.saver.children.Store(page.Children)
 	return page, nil
 }
 

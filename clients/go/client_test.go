@@ -1,6 +1,7 @@
 package ftqueue_test
 
 import (
+	"compress/gzip"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -130,6 +131,17 @@ func TestAServerWithoutConnectIsPassed(t *testing.T) {
 	other := mock(t, map[string]http.HandlerFunc{"health": grpc, "CheckRelease": grpc})
 	s := newSite(t, nil)
 	s.is(connect(t, other, mock(t, nil)).Publish(s.ctx, "news", nil), nil)
+}
+
+func TestAResponseThatAProxyHasCompressedIsRead(t *testing.T) {
+	s := newSite(t, connect(t, mock(t, map[string]http.HandlerFunc{"Push": func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/proto")
+		w.Header().Set("Content-Encoding", "gzip")
+		compressed := gzip.NewWriter(w)
+		must(compressed.Write(wire.Marshal(&api.PushResponse{Sequence: 7})))
+		_ = compressed.Close()
+	}})))
+	s.equal(must(s.client.API.Push(s.ctx, api.PushRequest{})).Sequence, uint64(7))
 }
 
 func TestItLearnsOnlyEndpointsThatLeadToTheExpectedReplica(t *testing.T) {

@@ -39,8 +39,8 @@ type flow struct {
 	replaying atomic.Bool
 	// Whether this run has finished a new step, which makes its attempt the first.
 	advanced atomic.Bool
-	// How long it has waited for the saves of its steps.
-	saving stopwatch
+	// Whether it waits for the save of a step.
+	isSaving atomic.Bool
 	// That of the context which the function got.
 	deadline time.Time
 	busy     atomic.Bool

@@ -155,7 +155,7 @@ func (j *Job) returned(result any) error {
 		if len(encoded)+len(`{"value":}`) > maxBytes {
 			return Reject(fmt.Errorf("its result has %d bytes, but can have only 1 MiB: "+storeElsewhere, len(encoded)))
 		}
-		j.kept = &api.NewResult{JSON: `{"value":` + string(encoded) + "}", Task: j.Task, Keep: new(max(j.handler.keepResult, time.Second)), Progress: j.saver.lastProgress()}
+		j.kept = &api.NewResult{JSON: `{"value":` + string(encoded) + "}", Task: j.Task, Keep: new(max(j.handler.keepResult, time.Second)), Progress: j.saver.reported.Load()}
 	}
 	return j.decide(nil)
 }

@@ -3,7 +3,6 @@ package ftqueue
 import (
 	"bytes"
 	"cmp"
-	"compress/gzip"
 	"context"
 	"encoding/json"
 	"errors"
@@ -55,11 +54,10 @@ func dial(ctx context.Context, config *Config, tokens *tokenSource, endpoint, ad
 		l.scheme = "https"
 	}
 	transport := &http.Transport{
-		DialContext:        dialTCP,
-		TLSClientConfig:    secure,
-		DisableCompression: true,
-		Protocols:          new(http.Protocols),
-		HTTP2:              &http.HTTP2Config{SendPingTimeout: config.FailoverAfter / 3, PingTimeout: config.FailoverAfter * 2 / 3},
+		DialContext:     dialTCP,
+		TLSClientConfig: secure,
+		Protocols:       new(http.Protocols),
+		HTTP2:           &http.HTTP2Config{SendPingTimeout: config.FailoverAfter / 3, PingTimeout: config.FailoverAfter * 2 / 3},
 	}
 	transport.Protocols.SetHTTP2(true)
 	transport.Protocols.SetUnencryptedHTTP2(true)
@@ -120,21 +118,13 @@ func (l *link) exchange(ctx context.Context, method, path string, header http.He
 	if err != nil {
 		return nil, nil, err
 	}
-	// Without it, a proxy can choose any encoding.
-	header.Set("Accept-Encoding", "identity")
 	request.Header = header
 	response, err := l.conn.RoundTrip(request)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer func() { _ = response.Body.Close() }()
-	content := response.Body
-	if response.Header.Get("Content-Encoding") == "gzip" {
-		if content, err = gzip.NewReader(content); err != nil {
-			return nil, nil, err
-		}
-	}
-	body, err = io.ReadAll(http.MaxBytesReader(nil, content, maxResponse))
+	body, err = io.ReadAll(http.MaxBytesReader(nil, response.Body, maxResponse))
 	return response, body, err
 }
 

@@ -89,7 +89,7 @@ func (w *Worker) receive(queues []string, most int, wait time.Duration) ([]api.I
 	if err := w.reclaim(); err != nil {
 		return nil, err
 	}
-	count, acks := min(len(queues), maxQueues), w.acks.take(false)
+	count, acks := min(len(queues), maxQueues), w.takeAcks(false)
 	request := api.ReceiveRequest{Queues: queues[:count], MaxItems: uint32(most), Wait: &wait, Worker: w.config.Name, Acks: commitOf(acks).Acks}
 	if len(acks) > 0 || count < len(queues) {
 		request.Wait = new(time.Duration)
@@ -108,7 +108,7 @@ func (w *Worker) receive(queues []string, most int, wait time.Duration) ([]api.I
 	}
 	w.heard(err)
 	if err != nil {
-		w.acks.add(acks...)
+		w.addAcks(acks...)
 		return nil, err
 	}
 	w.hasStarted.Store(true)
@@ -164,7 +164,7 @@ func (w *Worker) take(items []api.Item, untilEmpty bool) bool {
 		for _, item := range items {
 			w.start(w.newJob(item))
 		}
-		w.await(w.accepting, linger, func() bool { return w.held == w.acks.count() })
+		w.await(w.accepting, linger, func() bool { return w.held == len(w.acks) })
 	}
 	return suspect >= 0
 }

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ftqueue/api"
@@ -34,13 +35,13 @@ type saver struct {
 	// The size of the stored checkpoint.
 	size int
 
-	mu       sync.Mutex
-	children api.Children
-	// The latest progress of this run.
-	reported *api.Progress
-	// The progress that is not saved yet, and what ends the goroutine that saves it.
-	progress *api.Progress
-	cancel   context.CancelFunc
+	children atomic.Pointer[api.Children]
+	// The latest progress of this run, and the same while it is not saved yet.
+	reported, progress atomic.Pointer[api.Progress]
+	// The goroutine that saves the progress begins once, and ends with open.
+	begin sync.Once
+	open  context.Context
+	end   context.CancelFunc
 }
 
 // Progress reports how far the job is; total is 0 if unknown. It never blocks. The latest numbers are saved once a second.
@@ -48,62 +49,31 @@ func (j *Job) Progress(done, total int) {
 	if j.flow.replaying.Load() {
 		return
 	}
+	progress := &api.Progress{Done: uint64(max(done, 0)), Total: uint64(max(total, 0))}
+	j.saver.reported.Store(progress)
+	j.saver.progress.Store(progress)
+	j.saver.begin.Do(func() { go j.saveProgress(j.saver.open) })
+}
+
+func (j *Job) saveProgress(ctx context.Context) {
 	s := &j.saver
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.progress = &api.Progress{Done: uint64(max(done, 0)), Total: uint64(max(total, 0))}
-	s.reported = s.progress
-	if s.cancel == nil {
-		var ctx context.Context
-		ctx, s.cancel = context.WithCancel(context.Background())
-		go func() {
-			for ok := true; ok; ok = sleep(ctx, time.Second) {
-				s.sending.Lock()
-				if ctx.Err() == nil && j.flush(ctx) == nil {
-					if request := s.next(api.SaveRequest{}); request.Progress != nil {
-						s.pending = request
-						_ = j.flush(ctx)
-					}
-				}
-				s.sending.Unlock()
+	for ok := true; ok; ok = sleep(ctx, time.Second) {
+		s.sending.Lock()
+		if ctx.Err() == nil && j.flush(ctx) == nil {
+			if request := s.next(api.SaveRequest{}); request.Progress != nil {
+				s.pending = request
+				_ = j.flush(ctx)
 			}
-		}()
+		}
+		s.sending.Unlock()
 	}
 }
 
-func (s *saver) lastProgress() *api.Progress {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.reported
-}
-
-// end stops the saving of progress.
-func (s *saver) end() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.cancel != nil {
-		s.cancel()
-	}
-	s.cancel = func() {}
-}
-
-func (s *saver) counts() api.Children {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.children
-}
-
-func (s *saver) setCounts(children *api.Children) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.children = value(children)
-}
+func (s *saver) counts() api.Children { return value(s.children.Load()) }
 
 // next gives a request its version and the progress.
 func (s *saver) next(request api.SaveRequest) *api.SaveRequest {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	request.Version, request.Progress, s.progress = s.version+1, s.progress, nil
+	request.Version, request.Progress = s.version+1, s.progress.Swap(nil)
 	return &request
 }
 
@@ -120,7 +90,7 @@ func (j *Job) flush(ctx context.Context) error {
 			s.size = len(*s.pending.Checkpoint)
 		}
 		s.version, s.pending = s.pending.Version, nil
-		s.setCounts(response.Children)
+		s.children.Store(response.Children)
 	}
 	return err
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"sync"
 	"time"
 
 	"ftqueue/api"
@@ -77,7 +76,7 @@ func (w *Worker) release(request api.ReleaseRequest) {
 func (w *Worker) succeed(job *Job) error {
 	own := ack{job.Lease, job.result, make(chan error, 1)}
 	if job.followUps.count == 0 && job.kept == nil && job.saver.counts() == (api.Children{}) {
-		w.update(func() { w.acks.add(own) })
+		w.addAcks(own)
 		select {
 		case err := <-own.done:
 			// The refusal of a shared Commit can be another job's.
@@ -94,17 +93,13 @@ func (w *Worker) succeed(job *Job) error {
 		kept.Lease, kept.Body = job.Lease, job.result
 		request.Results = []api.NewResult{*kept}
 	}
-	commit := func() error {
-		// After a call that was executed the lease is gone, so another one cannot push again.
-		_, err := w.client.API.Commit(w.reporting, request)
-		return err
-	}
-	err := w.persist(w.reporting, commit)
+	// After a call that was executed the lease is gone, so another one cannot push again.
+	_, err := call(w.reporting, w, w.client.API.Commit, request)
 	if errors.Is(err, ErrFull) {
 		w.update(func() { w.blocked[job.Queue]++ })
 		defer w.update(func() { w.blocked[job.Queue]-- })
 	}
-	for since := time.Now(); errors.Is(err, ErrFull); err = w.persist(w.reporting, commit) {
+	for since := time.Now(); errors.Is(err, ErrFull); _, err = call(w.reporting, w, w.client.API.Commit, request) {
 		// A flow can hold the very space that it waits for. A full queue of ordinary follow-ups is only backpressure.
 		canDeadlock := job.siblings > 0 || (job.result != nil && reason(err) != "QUEUE_AT_LIMIT")
 		if request.ExceedLimits {
@@ -130,32 +125,17 @@ type ack struct {
 	done   chan error
 }
 
-// acks has the finished jobs that wait for a call to share: the next Receive, or else one of sendAcks.
-type acks struct {
-	mu      sync.Mutex
-	waiting []ack
-	added   chan struct{}
+func (w *Worker) addAcks(more ...ack) {
+	w.update(func() { w.acks = append(w.acks, more...) })
+	notify(w.ackAdded)
 }
 
-func (a *acks) add(more ...ack) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.waiting = append(a.waiting, more...)
-	notify(a.added)
-}
-
-func (a *acks) count() int {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return len(a.waiting)
-}
-
-// take removes as many as fit into one call.
-func (a *acks) take(withResults bool) (taken []ack) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+// takeAcks removes as many as fit into one call.
+func (w *Worker) takeAcks(withResults bool) (taken []ack) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	size := 0
-	a.waiting = slices.DeleteFunc(a.waiting, func(one ack) bool {
+	w.acks = slices.DeleteFunc(w.acks, func(one ack) bool {
 		if len(taken) == maxItems || size+len(one.result) > maxBytes || (one.result != nil && !withResults) {
 			return false
 		}
@@ -168,12 +148,12 @@ func (a *acks) take(withResults bool) (taken []ack) {
 func (w *Worker) sendAcks() {
 	for {
 		select {
-		case <-w.acks.added:
+		case <-w.ackAdded:
 			sleep(w.reporting, 2*linger)
 		case <-w.reporting.Done():
 			return
 		}
-		for batch := w.acks.take(true); len(batch) > 0; batch = w.acks.take(true) {
+		for batch := w.takeAcks(true); len(batch) > 0; batch = w.takeAcks(true) {
 			if request := commitOf(batch); len(request.Results) > 0 {
 				_, err := call(w.reporting, w, w.client.API.Commit, request)
 				confirm(batch, nil, err)

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"sync"
 	"time"
 
 	"ftqueue/api"
@@ -116,7 +115,8 @@ func (j *Job) runStep(ctx context.Context, e *entry, function func() (any, error
 
 // finishStep outlasts the time limit, because a context's deadline cannot move. Otherwise an outage would lose the finished step.
 func (j *Job) finishStep(e *entry, request api.SaveRequest) error {
-	defer j.flow.saving.start()()
+	j.flow.isSaving.Store(true)
+	defer j.flow.isSaving.Store(false)
 	request.FinishedStep = true
 	return j.record(j.untimed, e, request)
 }
@@ -166,31 +166,4 @@ func (j *Job) Send(ctx context.Context, name string, job NewJob) error {
 		e.Value = []byte("null")
 		return j.record(ctx, e, api.SaveRequest{Children: part.batches, Detached: true, FinishedStep: true}, spawned{job, *e})
 	})
-}
-
-// A stopwatch adds up periods that do not overlap.
-type stopwatch struct {
-	mu    sync.Mutex
-	sum   time.Duration
-	since time.Time
-}
-
-func (s *stopwatch) start() (stop func()) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.since = time.Now()
-	return func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.sum, s.since = s.sum+time.Since(s.since), time.Time{}
-	}
-}
-
-func (s *stopwatch) total() time.Duration {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.since.IsZero() {
-		return s.sum
-	}
-	return s.sum + time.Since(s.since)
 }

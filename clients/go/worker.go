@@ -59,7 +59,8 @@ type Worker struct {
 	schedules  []api.Schedule
 	tracebacks tracebacks
 	keeper     keeper
-	acks       acks
+	// It wakes sendAcks.
+	ackAdded chan struct{}
 	// The cancel function of working, while the worker runs.
 	abort  atomic.Pointer[context.CancelCauseFunc]
 	warned atomic.Int64
@@ -74,6 +75,8 @@ type Worker struct {
 	changed chan struct{}
 	// How many slots are taken, how many jobs are not reported yet, and how many have been.
 	running, held, settled int
+	// The finished jobs that wait for a call to share: the next Receive, or else one of sendAcks.
+	acks []ack
 	// The attempts that are over, but whose functions still run. They take no slots.
 	hung []*Job
 	// The latest suspect that has begun.
@@ -99,7 +102,7 @@ func NewWorker(client *Client, config WorkerConfig) *Worker {
 		settings:   map[string]api.SetQueueRequest{},
 		tracebacks: tracebacks{queues: map[string]*queueTracebacks{}, added: make(chan struct{}, 1)},
 		keeper:     keeper{leases: map[uint64]*lease{}, latest: map[api.JobID]*Job{}},
-		acks:       acks{added: make(chan struct{}, 1)},
+		ackAdded:   make(chan struct{}, 1),
 	}
 }
 
