@@ -28,7 +28,7 @@ class Lifespan:
                 for hook in reversed(self.stops):
                     try:
                         await _call(hook, thread)
-                    except Exception:
+                    except Exception:  # noqa: BLE001 - the other hooks must still run
                         log.exception("the stop hook %s failed", getattr(hook, "__qualname__", hook))
 
 

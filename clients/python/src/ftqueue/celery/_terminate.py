@@ -77,8 +77,7 @@ def cancelled(channel: object, item: Cancelled) -> None:
         if request.message.channel is channel and request.message.delivery_tag == item.lease:
             try:
                 _stop(request)
-            except Exception:
-                # The result backend can raise anything, which must not end the worker.
+            except Exception:  # noqa: BLE001 - the result backend can raise anything, which must not end the worker
                 log.exception("cannot revoke the task %s", request.id)
 
 

@@ -10,6 +10,7 @@ from django.db.backends.signals import connection_created
 
 from .. import Hook, Job
 from . import _postgres, _threads
+from ._commit import fakes, in_own_atomic
 
 
 class Connections(Hook):
@@ -17,6 +18,11 @@ class Connections(Hook):
 
     @contextlib.contextmanager
     def around_job(self, job: Job) -> Iterator[None]:
+        job._in_transaction = in_own_atomic
+        # The job of a fake cluster has the test's connection. Closing that would end the test's transaction.
+        if fakes:
+            yield
+            return
         _set_up_worker()
         # With DEBUG, Django keeps each query.
         db.reset_queries()

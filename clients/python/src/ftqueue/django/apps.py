@@ -1,24 +1,13 @@
 """What INSTALLED_APPS loads."""
 
-import contextlib
-
 from django.apps import AppConfig
 from django.conf import settings
 from django.core import checks
 
-from .. import Job, add_hook
-from ._commit import fakes, in_own_atomic
+from .. import add_hook
 from ._connections import Connections
 
-
-class _OfWorkers(Connections):
-    def around_job(self, job: Job) -> contextlib.AbstractContextManager[None]:  # type: ignore[override]
-        job._in_transaction = in_own_atomic
-        # The job of a fake cluster has the test's connection. Closing that would end the test's transaction.
-        return contextlib.nullcontext() if fakes else super().around_job(job)
-
-
-_CONNECTIONS = _OfWorkers()
+_CONNECTIONS = Connections()
 
 
 def _check_connections(**_: object) -> list[checks.Warning]:
