@@ -70,86 +70,65 @@ func causesOf(err error) (causes []error) {
 // tracebacks has those that wait for AddTracebacks. It drops what exceeds its bounds, so a storm of failures costs little.
 type tracebacks struct {
 	mu            sync.Mutex
-	queues        map[string]*queueTracebacks
+	waiting       map[traceback][]uint64
 	bytes, leases int
 	added         chan struct{}
+	// When the cluster got each text, with its digest in the place of the text. Only the sender uses it.
+	sent map[traceback]time.Time
 }
 
-type queueTracebacks struct {
-	// The leases by text.
-	waiting map[string][]uint64
-	// When the next call can begin, and when the cluster got the texts with these digests.
-	next time.Time
-	sent map[[8]byte]time.Time
-}
+type traceback struct{ queue, text string }
 
 func (t *tracebacks) add(queue string, lease uint64, text string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	q := t.queues[queue]
-	if q == nil {
-		q = &queueTracebacks{waiting: map[string][]uint64{}, sent: map[[8]byte]time.Time{}}
-		t.queues[queue] = q
-	}
-	size := len(text)
-	if q.waiting[text] != nil {
+	key, size := traceback{queue, text}, len(text)
+	if t.waiting[key] != nil {
 		size = 0
 	}
 	if t.bytes+size <= waitingTracebackBytes && t.leases < waitingTracebackLeases {
-		q.waiting[text], t.bytes, t.leases = append(q.waiting[text], lease), t.bytes+size, t.leases+1
+		t.waiting[key], t.bytes, t.leases = append(t.waiting[key], lease), t.bytes+size, t.leases+1
 		notify(t.added)
 	}
 }
 
-func digestOf(text string) [8]byte {
+func digestOf(text string) string {
 	hash := sha256.Sum256([]byte(text))
-	return [8]byte(hash[:])
+	return string(hash[:8])
 }
 
-// take returns the next call. If none is due, it returns how long that takes: forever if nothing waits.
-func (t *tracebacks) take(hurries bool) (request api.AddTracebacksRequest, pause time.Duration) {
+// take returns a call for one queue that has had none in this round. If there is no such queue, the call is empty.
+func (t *tracebacks) take(served map[string]bool) (request api.AddTracebacksRequest) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	var q *queueTracebacks
-	for name, other := range t.queues {
-		if len(other.waiting) > 0 && (q == nil || other.next.Before(q.next)) {
-			request.Queue, q = name, other
-		}
-	}
-	if q == nil {
-		return request, forever
-	}
-	if pause = time.Until(q.next); pause > 0 && !hurries {
-		return request, pause
-	}
-	q.next = time.Now().Add(tracebackPause)
-	maps.DeleteFunc(q.sent, func(_ [8]byte, at time.Time) bool { return time.Since(at) > knownFor })
+	maps.DeleteFunc(t.sent, func(_ traceback, at time.Time) bool { return time.Since(at) > knownFor })
 	bytes, count := 0, 0
-	for text, leases := range q.waiting {
-		one, digest := api.Traceback{Leases: leases[:min(len(leases), tracebackCallLeases-count)], Text: text}, digestOf(text)
-		if _, isKnown := q.sent[digest]; isKnown {
-			one.Text, one.Digest = "", digest[:]
+	for key, leases := range t.waiting {
+		if served[key.queue] || (count > 0 && key.queue != request.Queue) {
+			continue
+		}
+		one, digest := api.Traceback{Leases: leases[:min(len(leases), tracebackCallLeases-count)], Text: key.text}, digestOf(key.text)
+		if _, isKnown := t.sent[traceback{key.queue, digest}]; isKnown {
+			one.Text, one.Digest = "", []byte(digest)
 		}
 		if len(one.Leases) == 0 || len(request.Tracebacks) == maxItems || bytes+len(one.Text) > tracebackCallBytes {
 			continue
 		}
-		request.Tracebacks, bytes, count = append(request.Tracebacks, one), bytes+len(one.Text), count+len(one.Leases)
-		if q.waiting[text] = leases[len(one.Leases):]; len(q.waiting[text]) == 0 {
-			delete(q.waiting, text)
-			t.bytes -= len(text)
+		request.Queue, request.Tracebacks = key.queue, append(request.Tracebacks, one)
+		bytes, count = bytes+len(one.Text), count+len(one.Leases)
+		if t.waiting[key] = leases[len(one.Leases):]; len(t.waiting[key]) == 0 {
+			delete(t.waiting, key)
+			t.bytes -= len(key.text)
 		}
 	}
 	t.leases -= count
-	return request, 0
+	return request
 }
 
 func (t *tracebacks) noteSent(request api.AddTracebacksRequest) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	sent := t.queues[request.Queue].sent
 	for _, one := range request.Tracebacks {
-		if one.Text != "" && len(sent) < mostKnown {
-			sent[digestOf(one.Text)] = time.Now()
+		if one.Text != "" && len(t.sent) < mostKnown {
+			t.sent[traceback{request.Queue, digestOf(one.Text)}] = time.Now()
 		}
 	}
 }
@@ -160,20 +139,23 @@ func (w *Worker) sendTracebacks() (flush func()) {
 	flushing, beginFlush := context.WithCancel(ctx)
 	var sender sync.WaitGroup
 	sender.Go(func() {
-		for ctx.Err() == nil {
+		// In each round, a queue gets one call.
+		for served := map[string]bool{}; ctx.Err() == nil; {
 			hurries := flushing.Err() != nil
-			request, pause := w.tracebacks.take(hurries)
-			switch {
-			case pause == 0:
+			switch request := w.tracebacks.take(served); {
+			case request.Queue != "":
+				served[request.Queue] = true
 				if response, err := w.client.API.AddTracebacks(ctx, request); err == nil && response.Sequence != 0 {
 					w.tracebacks.noteSent(request)
 				}
+			case len(served) > 0:
+				clear(served)
+				sleep(flushing, tracebackPause)
 			case hurries:
 				return
 			default:
 				select {
 				case <-w.tracebacks.added:
-				case <-time.After(pause):
 				case <-flushing.Done():
 				}
 			}

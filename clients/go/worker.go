@@ -100,7 +100,7 @@ func NewWorker(client *Client, config WorkerConfig) *Worker {
 	return &Worker{
 		client: client, config: config, logs: logs, handlers: map[string]*handler{}, blocked: map[string]int{}, changed: make(chan struct{}, 1),
 		settings:   map[string]api.SetQueueRequest{},
-		tracebacks: tracebacks{queues: map[string]*queueTracebacks{}, added: make(chan struct{}, 1)},
+		tracebacks: tracebacks{waiting: map[traceback][]uint64{}, sent: map[traceback]time.Time{}, added: make(chan struct{}, 1)},
 		keeper:     keeper{leases: map[uint64]*lease{}, latest: map[api.JobID]*Job{}},
 		ackAdded:   make(chan struct{}, 1),
 	}
