@@ -6,7 +6,6 @@ package ftqueue
 
 import (
 	"context"
-	"crypto/sha256"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -64,12 +63,8 @@ func (c *Client) Close() { c.close() }
 func (c *Client) Send(ctx context.Context, jobs ...NewJob) (ids []uint64, err error) {
 	jobs = slices.Clone(jobs)
 	for i := range jobs {
-		given := maps.Clone(jobs[i].Headers)
 		if err := c.prepare(ctx, &jobs[i], false); err != nil {
 			return nil, err
-		}
-		if jobs[i].once != "" {
-			untrace(jobs[i].Headers, given)
 		}
 	}
 	parts := map[string]int{}
@@ -81,7 +76,7 @@ func (c *Client) Send(ctx context.Context, jobs ...NewJob) (ids []uint64, err er
 		}
 		var name *api.RequestName
 		if first.once != "" {
-			name = chosenName(first.once, parts[first.once])
+			name = &api.RequestName{Client: partName(first.once, parts[first.once]), Number: 1}
 			parts[first.once]++
 		}
 		stored, err := c.store(ctx, part.batches[0], name)
@@ -110,9 +105,9 @@ func withoutPointerMethods(batch api.Batch, jobs []NewJob) (_ api.Batch, differs
 	return batch, differs
 }
 
-func chosenName(idempotencyKey string, part int) *api.RequestName {
-	hash := sha256.Sum256(fmt.Appendf(nil, "%d:%s", part, idempotencyKey))
-	return &api.RequestName{Client: fmt.Sprintf("%x", hash[:16]), Number: 1}
+// partName is the same in each process and language. It names one of the requests or rows of a send.
+func partName(idempotencyKey string, part int) string {
+	return columnHash(fmt.Sprintf("%d:%s", part, idempotencyKey))
 }
 
 // The headers of W3C, Zipkin, Jaeger, OpenTracing, X-Ray, Google, Datadog and Sentry.
@@ -159,6 +154,9 @@ func (c *Client) prepare(ctx context.Context, job *NewJob, inJob bool) error {
 	}
 	if err := job.complete(); err != nil {
 		return err
+	}
+	if job.once != "" && !inJob {
+		untrace(job.Headers, given.Headers)
 	}
 	c.addRules(job)
 	return c.checkFit(given, *job, inJob || ctx.Value(jobKey{}) != nil)

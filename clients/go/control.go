@@ -2,6 +2,7 @@ package ftqueue
 
 import (
 	"context"
+	"errors"
 	"strings"
 
 	"ftqueue/api"
@@ -63,7 +64,10 @@ func (e *LeftDeadError) Error() string {
 // Cancel is [Client.CancelFlow], but only reports whether there was a job to cancel.
 func (c *Client) Cancel(ctx context.Context, job JobRef) (cancelled bool, err error) {
 	change, err := c.CancelFlow(ctx, job)
-	return change.Jobs > 0, unless(err, ErrNotFound)
+	if errors.Is(err, ErrNotFound) {
+		err = nil
+	}
+	return change.Jobs > 0, err
 }
 
 // CancelFlow makes a job dead, and stops it if it runs. Its live descendants end with it. By key, it cancels all jobs with that key.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 )
 
 // The kinds of an [Error], for [errors.Is].
@@ -90,14 +89,6 @@ func lacksPlace(err error, resource string) bool {
 func shutsOut(err error) bool {
 	refusal, ok := errors.AsType[*Error](err)
 	return ok && refusal.Is(ErrDenied) && (refusal.Code == "unauthenticated" || refusal.Metadata["right"] == "work" || refusal.isPartial)
-}
-
-// unless returns nil for an error of these kinds.
-func unless(err error, kinds ...error) error {
-	if slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) }) {
-		return nil
-	}
-	return err
 }
 
 func notExecuted(code, reason, message string) *Error {

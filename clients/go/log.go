@@ -85,7 +85,7 @@ func (q *logQueue) flush() {
 	}
 }
 
-// A queuedHandler sends its records through a queue.
+// A queuedHandler sends its records through a queue. Only the worker has it, which makes no groups.
 type queuedHandler struct {
 	slog.Handler
 	queue *logQueue
@@ -99,8 +99,4 @@ func (h queuedHandler) Handle(ctx context.Context, record slog.Record) error {
 
 func (h queuedHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	return queuedHandler{h.Handler.WithAttrs(attrs), h.queue}
-}
-
-func (h queuedHandler) WithGroup(name string) slog.Handler {
-	return queuedHandler{h.Handler.WithGroup(name), h.queue}
 }

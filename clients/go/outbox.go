@@ -5,9 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/base64"
-	"encoding/json"
 	"fmt"
-	"maps"
 	"strings"
 	"time"
 
@@ -67,14 +65,12 @@ func (o Outbox) Send(ctx context.Context, jobs ...NewJob) error {
 	}
 	rows, parts := make([][4]string, len(jobs)), map[string]int{}
 	for i, job := range jobs {
-		given := maps.Clone(job.Headers)
 		if err := o.client.prepare(ctx, &job, false); err != nil {
 			return err
 		}
 		target, group, once := "queue:"+job.Queue, "", ""
 		if job.once != "" {
-			untrace(job.Headers, given)
-			once = columnHash(fmt.Sprintf("%d:%s", parts[job.once], job.once))
+			once = partName(job.once, parts[job.once])
 			parts[job.once]++
 		}
 		if mistake := job.mistake(); mistake != "" {
@@ -128,11 +124,8 @@ func (o Outbox) call(ctx context.Context, job JobRef, call, name string, body []
 }
 
 func (o Outbox) insert(ctx context.Context, rows ...[4]string) error {
-	encoded, err := json.Marshal(rows)
-	if err == nil {
-		err = o.exec(ctx, fmt.Sprintf(insertRows, strings.NewReplacer(`"`, `""`, `.`, `"."`).Replace(o.table)), string(encoded))
-	}
-	if err != nil {
+	query := fmt.Sprintf(insertRows, strings.NewReplacer(`"`, `""`, `.`, `"."`).Replace(o.table))
+	if err := o.exec(ctx, query, string(mustMarshal(rows))); err != nil {
 		return fmt.Errorf("ftqueue: cannot write to the outbox: %w", err)
 	}
 	return nil

@@ -50,17 +50,11 @@ func (s Status) Fraction() float64 {
 
 // Status reads the state and the progress of a job in the task's queue.
 func (t Task[A]) Status(ctx context.Context, client *Client, id uint64) (Status, error) {
-	if id == 0 {
-		return Status{}, invalid("no job has the id 0: its send was skipped, so use StatusByKey")
-	}
 	return statusOf(t.spec.lookUp(ctx, client, id, "", 0))
 }
 
 // StatusByKey is [Task.Status] for the newest job with this deduplication key.
 func (t Task[A]) StatusByKey(ctx context.Context, client *Client, key string) (Status, error) {
-	if key == "" {
-		return Status{}, invalid("the key is empty")
-	}
 	return statusOf(t.spec.lookUp(ctx, client, 0, key, 0))
 }
 
@@ -91,9 +85,6 @@ func (t ResultTask[A, R]) ResultByKey(ctx context.Context, client *Client, key s
 func (t ResultTask[A, R]) wait(ctx context.Context, client *Client, id uint64, key string) (none R, _ error) {
 	if t.spec.keepResult == 0 {
 		return none, invalid("a result of %s needs the option KeepResult", t.Name())
-	}
-	if id == 0 && key == "" {
-		return none, invalid("no job has the id 0 or an empty key: if its send was skipped, use ResultByKey with that send's key")
 	}
 	for began := time.Now(); ; {
 		asked, wait := time.Now(), longestWait
@@ -130,6 +121,9 @@ func (t ResultTask[A, R]) wait(ctx context.Context, client *Client, id uint64, k
 
 // lookUp asks what has become of a job. The cluster waits for its end for at most that time.
 func (s spec) lookUp(ctx context.Context, client *Client, id uint64, key string, wait time.Duration) (*api.GetJobResponse, error) {
+	if id == 0 && key == "" {
+		return nil, invalid("no job has the id 0 or an empty key: if its send was skipped, use ResultByKey or use StatusByKey, with that send's key")
+	}
 	job := s.byKey(key)
 	return client.API.GetJob(ctx, api.GetJobRequest{
 		Queue: job.Queue, ID: id, Key: shortened(key), KeyScope: job.scope(), Task: s.defaults.Task, Topics: job.Topics, Wait: &wait,

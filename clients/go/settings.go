@@ -1,7 +1,6 @@
 package ftqueue
 
 import (
-	"cmp"
 	"reflect"
 
 	"ftqueue/api"
@@ -27,13 +26,8 @@ func (w *Worker) SetQueue(request api.SetQueueRequest) {
 		panic(err)
 	}
 	earlier := w.settings[r.Queue]
-	w.settings[r.Queue] = api.SetQueueRequest{
-		Queue:         r.Queue,
-		Paused:        cmp.Or(later.Paused, earlier.Paused),
-		LeaseDuration: cmp.Or(later.LeaseDuration, earlier.LeaseDuration),
-		MaxAttempts:   cmp.Or(later.MaxAttempts, earlier.MaxAttempts),
-		Policy:        mergePolicies(value(earlier.Policy), value(later.Policy)),
-	}
+	later.Policy = mergePolicies(value(earlier.Policy), value(later.Policy))
+	w.settings[r.Queue] = merged(earlier, later)
 	if policy := w.settings[r.Queue].Policy; policy.KeepKeys != nil || policy.KeyWindow != nil {
 		w.client.keyPolicies.Store(r.Queue, policy)
 	}
@@ -44,10 +38,15 @@ func mergePolicies(earlier, later api.Policy) *api.Policy {
 	if later.Rate != nil || later.MaxPerHour != nil {
 		earlier.Rate, earlier.MaxPerHour = nil, nil
 	}
+	return new(merged(earlier, later))
+}
+
+// merged takes from earlier the fields that later does not set.
+func merged[T any](earlier, later T) T {
 	for field, setting := range reflect.ValueOf(&later).Elem().Fields() {
 		if setting.IsZero() {
 			setting.Set(reflect.ValueOf(earlier).FieldByIndex(field.Index))
 		}
 	}
-	return &later
+	return later
 }
