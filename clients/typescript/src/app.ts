@@ -42,8 +42,6 @@ export class App {
   /** @internal */
   readonly name: string;
   readonly #tasks = new Map<string, AnyTask>();
-  /** The tasks for whose results a job has waited. */
-  readonly #awaited = new Set<string>();
   /** The tasks for which a warning has said that they cannot read a job. */
   readonly #unfit = new Set<AnyTask>();
   readonly #queue: string;
@@ -131,13 +129,6 @@ export class App {
     throw new TypeError(
       `${what} would outlive its code: name the app, as in new App({ name: "shop" }), so that deploys remove it`,
     );
-  }
-
-  /** @internal */
-  noteWait(task: string): void {
-    if (!isInJob() || this.#awaited.has(task)) return;
-    this.#awaited.add(task);
-    this.logger.warn(`a job waits for a result of '${task}', and workers deadlock if all slots wait: use job.spawn and job.join`);
   }
 
   /** @internal */

@@ -106,11 +106,10 @@ test("a client checks the release once, before its other calls", async () => {
   assert.deepEqual(calls, [version, "Push", "Push", "Push", "Push"]);
 });
 
-for (const [what, refusal] of Object.entries<[number, unknown, string?]>({
+for (const [what, refusal] of Object.entries<[number, unknown]>({
   "lacks the check": [404, { code: "unimplemented", reason: "METHOD_UNKNOWN" }],
   "holds its upgrade": [400, { code: "failed_precondition", reason: "UPGRADE_UNDER_WAY" }],
   "waits for others": [503, { code: "unavailable", reason: "UPGRADE_UNDER_WAY" }],
-  "speaks only gRPC": [200, "", "application/grpc"],
 })) {
   test(`a replica that ${what} gets no other call until its upgrade has finished`, async () => {
     let [isUpgraded, pushes] = [false, 0];

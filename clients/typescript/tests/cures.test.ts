@@ -1,7 +1,6 @@
 // Each refusal of a limit or a mistake says what to do instead.
 
 import assert from "node:assert/strict";
-import { once } from "node:events";
 import { test } from "node:test";
 import { App, type Job, Outbox, Signal } from "ftqueue";
 import { bothWays, newApp, startCluster } from "./support.ts";
@@ -158,23 +157,6 @@ onBoth("a parent whose child was removed names the retry from the start", async 
   await app.client.call("RemoveItems", { queue, ids: items.map((it) => it.id) });
   await run();
   assert.match((await parent.status(id)).error, /1 removed.*retry from the start/);
-});
-
-test("a client whose only replica is down says to list all", async () => {
-  const { options, replicas } = await startCluster(1);
-  await Promise.all(replicas.map((replica) => replica.kill("SIGKILL") && once(replica, "exit")));
-  const { client } = new App({ ...options, timeout: "2s" });
-  await assert.rejects(client.call("ListQueues", {}), { reason: "NOT_CONNECTED", message: /list them all in the endpoints$/ });
-});
-
-test("a wait for a result warns once, and only inside a job", async () => {
-  const { app, log } = newApp(options);
-  const [inner, outside] = [app.task("inner", () => 1, { keepResult: "1h" }), app.task("outside", () => 1, { keepResult: "1h" })];
-  await app.task("outer", async () => inner.result(await inner.send({}))).sendMany([{}, {}]);
-  await Promise.all([app.run({ untilEmpty: true }), outside.send({}).then((id) => outside.result(id))]);
-  assert.deepEqual(log.slice(1), [
-    "a job waits for a result of 'inner', and workers deadlock if all slots wait: use job.spawn and job.join",
-  ]);
 });
 
 test("a token without TLS warns, unless it stays on this machine", async ({ mock }) => {

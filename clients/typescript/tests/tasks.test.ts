@@ -213,13 +213,6 @@ onBoth("a call after a failed step does not run, and the attempt ends with the s
   assert.match(log.join(), /skips step 'b'.*inside the step/);
 });
 
-onBoth("a delay as the message of a Retry gets a warning", async (app, run, log) => {
-  const task = app.task("task", ({ why }: { why: string }) => Promise.reject(new Retry(why)), { maxAttempts: 1 });
-  for (const why of ["5m", "120", "busy for 5m"]) await task.send({ why });
-  await run();
-  assert.deepEqual(log.join().match(/(?<=gave Retry ')[^']*/g), ["5m", "120"]);
-});
-
 onBoth("a delay of zero means now, and a negative one 1 s", async (app, run) => {
   assert.deepEqual([new Snooze(-5000).delay, new Retry("busy", { delay: -1 }).delay], [1000, 1000]);
   const endings = [new Snooze(0), new Retry("busy", { delay: 0 })];

@@ -15,7 +15,6 @@ import { Unanswered } from "./unanswered.js";
 // A shorter try would usually fail, and only add load.
 const SHORTEST_TRY = 250;
 const LONGEST_PAUSE = 1000;
-const LIST_ALL = "; if the cluster has more replicas, list them all in the endpoints";
 
 export interface CallOptions {
   /** Replaces the client's timeout. The `wait` of a `Receive` comes on top. */
@@ -171,7 +170,6 @@ export class Client implements Caller {
           // An invalid request was invalid at every try. But proxies can differ in their limits.
           const isInvalid = is(best, "INVALID_ARGUMENT") && !is(best, "REQUEST_TOO_LARGE");
           if (maybeExecuted && best.outcome === "not_executed" && !isInvalid) best.outcome = "unknown";
-          if (is(best, "NOT_CONNECTED") && replicas.count === 1) best.message += LIST_ALL;
           throw best;
         }
         if (wait) [wait, message.wait] = [0, "0s"];

@@ -159,9 +159,6 @@ export class Link {
 
   #read(call: Call, headers: Head, body: Buffer): unknown {
     const { ":status": status, "content-type": type = "", "content-encoding": encoding } = headers;
-    if (type.startsWith("application/grpc")) {
-      throw new CallError(`${this.endpoint} speaks only gRPC`, "UNIMPLEMENTED", "METHOD_UNKNOWN");
-    }
     if (!status) {
       throw new CallError(
         `${this.endpoint}: ${this.#failure || "the call was reset"}`,

@@ -112,8 +112,6 @@ export interface Owner extends Sender {
   checked(outgoing: Outgoing, by?: { task?: AnyTask; inJob?: boolean }): Outgoing;
   /** Throws if the app needs a name to declare this. */
   demandName(what: string): void;
-  /** Warns if a job's function waits for a result of this task. */
-  noteWait(task: string): void;
 }
 
 /** A function with the arguments `A` and the result `R`, which workers run. `app.task` makes one. */
@@ -232,7 +230,6 @@ export class Task<A extends object, R = void> {
 
   /** Waits for a job's kept result. Throws `JobFailed`, `NoResult`, `CallError`, or an error with the name `TimeoutError`. */
   async result(job: JobRef, { queue = this.queue, timeout = "60s", signal }: ResultOptions = {}): Promise<R> {
-    if (millis(timeout)) this.#app.noteWait(this.name);
     const result = await resultOf(this.#app.client, this.#wanted(queue, job), millis(timeout), signal);
     return revived(result, this.options.revive, "result") as R;
   }

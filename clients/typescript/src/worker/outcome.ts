@@ -35,10 +35,6 @@ export function judge(attempt: Attempt, thrown: unknown, logger: Logger): Releas
     return { error, delay, untried: true, snooze: true };
   }
 
-  // Snooze takes its delay first, so this mistake is easy.
-  if (thrown instanceof Retry && delay === undefined && /^[\d.]+(ms|s|m|h|d)?$/.test(thrown.message))
-    log("warn", `gave Retry '${thrown.message}' as its message: for a delay, write new Retry(message, { delay })`);
-
   const error = describe(thrown) + (attempt.running ? `; its function ${STILL_RUNS}` : "");
   if (thrown instanceof Misfit) {
     const isFull = thrown instanceof NoRoom;
