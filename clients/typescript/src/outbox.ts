@@ -1,8 +1,7 @@
 // The sender's side of the transactional outbox. docs/reference/outbox.md has its rules.
 
-import { types } from "node:util";
 import type { App } from "./app.js";
-import { sha256 } from "./client/names.js";
+import { chosenName, sha256 } from "./client/names.js";
 import { checkOptions } from "./client/settings.js";
 import { type JobOptions, MAX_BYTES, newEvent, type Outgoing, shortened, TOO_LARGE } from "./tasks/items.js";
 import { prepared } from "./tasks/sending.js";
@@ -91,8 +90,7 @@ export class Outbox {
     value: NoInfer<T>,
   ): Promise<void> {
     const [{ name }, body] = [asSignal(signal), bodyOf(asSignal(signal), value)];
-    if (!isName(name) || body.length > 16_384)
-      throw new RangeError("a signal needs a name of 1 to 100 bytes, and can have 16 KiB");
+    if (body.length > 16_384) throw new RangeError("a signal can have 16 KiB");
     await this.#call(transaction, task, job, { call: "signal", name, text: Buffer.from(body).toString() });
   }
 
@@ -123,20 +121,22 @@ export class Outbox {
   }
 
   async #write(transaction: Transaction, jobs: Outgoing[], once?: string): Promise<void> {
-    if (once === "") throw new TypeError("idempotencyKey cannot be empty");
     // All objects would give the same key.
     if (once && typeof once === "object") throw new TypeError("idempotencyKey must be a string");
     const rows = jobs.map((job, at) => {
       const { queue, topic, item } = prepared(this.#app, job, once);
-      const type = wrongType(item);
-      const why = type ?? mistake(job);
-      if (why) throw new (type ? TypeError : RangeError)(`cannot send '${topic ?? item.headers.task}': ${why}`);
+      const what = `cannot send '${topic ?? item.headers.task}'`;
+      // The compiler cannot check a driver's rows. A number as a header would make a row that no relay can decode.
+      const wrong = Object.entries(item.headers).find(([, text]) => text !== undefined && typeof text !== "string");
+      if (wrong) throw new TypeError(`${what}: its header '${wrong[0]}' must be a string`);
+      const why = mistake(job);
+      if (why) throw new RangeError(`${what}: ${why}`);
       return [
         topic ? `topic:${topic}` : `queue:${queue}`,
         // A repeat must be the same request, so it cannot have the time of its send.
         Buffer.from(protobuf(once ? item : countedFromNow(item))).toString("base64"),
-        topic && item.group ? digest(item.group) : null,
-        once ? digest(`${at}:${once}`) : null,
+        topic && item.group ? sha256(item.group).slice(0, 32) : null,
+        chosenName(once, at)?.client ?? null,
       ];
     });
     if (rows.length) await this.#run(transaction, rows);
@@ -152,18 +152,6 @@ type Item = Outgoing["item"];
 
 function isName(text: string): boolean {
   return text.length > 0 && Buffer.byteLength(text) <= 100;
-}
-
-function digest(text: string): string {
-  return sha256(text).slice(0, 32);
-}
-
-/** The compiler cannot check a driver's rows. A number as a header would make a row that no relay can decode. */
-function wrongType({ headers, dueTime }: Item): string | undefined {
-  for (const [name, text] of Object.entries(headers)) {
-    if (text !== undefined && typeof text !== "string") return `its header '${name}' must be a string`;
-  }
-  return dueTime && !types.isDate(dueTime) ? "its dueTime must be a Date" : undefined;
 }
 
 /** Why the cluster would refuse the job. The relay would learn that only after the commit. */

@@ -32,13 +32,6 @@ export function is(error: unknown, ...names: string[]): boolean {
   return error instanceof CallError && (names.includes(error.code) || names.includes(error.reason));
 }
 
-/** For `catch`: turns these codes or reasons into `undefined`. */
-export function ignore(...names: string[]): (error: unknown) => undefined {
-  return (error) => {
-    if (!is(error, ...names)) throw error;
-  };
-}
-
 /** Whether another replica, or the same one later, may answer. */
 export function isOutage(error: unknown): boolean {
   if (is(error, "STORAGE_FULL")) return !(error as CallError).metadata.replicas;

@@ -4,7 +4,7 @@ import type { Caller } from "../client/client.js";
 import { isOutage } from "../client/errors.js";
 import type { Children, GetJobRequest, GetJobResponse, Item, NewResultInput, ProgressInput } from "../generated/api.js";
 import { clamp, type Duration, LONGEST_DELAY, sleep } from "../time.js";
-import { MAX_BYTES, shortened, TOO_LARGE } from "./items.js";
+import { MAX_BYTES, TOO_LARGE } from "./items.js";
 import { bytes, readObject, write } from "./json.js";
 import { unwrap, wrap } from "./values.js";
 
@@ -14,22 +14,6 @@ const LONGEST_WAIT = 20_000;
 
 /** What `send` has returned, also as a string; or the newest job with a key. */
 export type JobRef = bigint | string | null | { key: string };
-
-/** A job in a request. */
-export interface Target {
-  queue: string;
-  id?: bigint;
-  key?: string;
-  keyScope?: string;
-}
-
-export function targetOf(queue: string, job: JobRef, keyScope?: string): Target {
-  if (job === null) throw new TypeError("the send was skipped because of its key, so name the job by { key }");
-  if (typeof job !== "object") return { queue, id: BigInt(job) };
-  // An empty key would be no filter.
-  if (!job.key) throw new TypeError("the key cannot be empty");
-  return { queue, key: shortened(job.key), keyScope };
-}
 
 export interface ResultOptions {
   /** If the job was sent to another queue than the task's. */

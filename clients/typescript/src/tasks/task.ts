@@ -25,7 +25,7 @@ import {
   shortened,
   templateIn,
 } from "./items.js";
-import { type JobRef, type ResultOptions, resultOf, type Status, statusOf, type Target, targetOf } from "./results.js";
+import { type JobRef, type ResultOptions, resultOf, type Status, statusOf } from "./results.js";
 import type { Sender } from "./sender.js";
 import { prepared, refuseMistakes, store } from "./sending.js";
 import { asSignal, bodyOf, type Signal, timeoutOf, type ValueOf, type WaitOptions } from "./signal.js";
@@ -329,8 +329,14 @@ export class Task<A extends object, R = void> {
     return { keepKey: millis(keepKeys ?? 0) || undefined, keyWindow: millis(keyWindow ?? 0) || undefined };
   }
 
-  #wanted(queue: string, job: JobRef): Target & { task: string; topics: string[] } {
-    return { ...targetOf(queue, job, this.#scope), task: this.name, topics: [...(this.options.topics ?? [])] };
+  /** A job in a request. */
+  #wanted(queue: string, job: JobRef) {
+    if (job === null) throw new TypeError("the send was skipped because of its key, so name the job by { key }");
+    const own = { queue, task: this.name, topics: [...(this.options.topics ?? [])] };
+    if (typeof job !== "object") return { ...own, id: BigInt(job) };
+    // An empty key would be no filter.
+    if (!job.key) throw new TypeError("the key cannot be empty");
+    return { ...own, key: shortened(job.key), keyScope: this.#scope };
   }
 
   async #push(options: SendOptions<A>, encode: (options: JobOptions<A>) => Outgoing[]): Promise<(bigint | null)[]> {

@@ -48,7 +48,6 @@ export function judge(attempt: Attempt, thrown: unknown, logger: Logger): Releas
     // Each offer repeats what the function has done before that send. So they must be rarer than those of a misfit.
     return { error: OTHER_CODE + error, delay: 10 * MINUTE, untried: true };
   }
-  const [ofTask, ofQueue] = [task?.options.maxAttempts || Infinity, item.maxAttempts || Infinity];
   const stop = thrown instanceof Stop ? thrown.why : undefined;
   if (stop === "lost" || stop === "cancelled") {
     log("warn", `was ${error}`);
@@ -67,8 +66,8 @@ export function judge(attempt: Attempt, thrown: unknown, logger: Logger): Releas
   }
 
   // The cluster applies the queue's limit, which an operator may have raised meanwhile.
-  const dead = thrown instanceof Reject || stop === "forced" || item.attempts >= ofTask;
-  const ending = dead || item.attempts >= ofQueue ? "; no attempt follows" : "";
+  const dead = thrown instanceof Reject || stop === "forced" || item.attempts >= (task?.options.maxAttempts || Infinity);
+  const ending = dead || attempt.isLast ? "; no attempt follows" : "";
   if (ending && attempt.followUps.count)
     log("warn", "sends none of its follow-ups, because it has failed: to act on a failure, use onFailure");
   log(thrown instanceof Retry && !ending ? "info" : "error", `failed: ${error}${ending}`, isFault(thrown) ? frames(thrown) : []);

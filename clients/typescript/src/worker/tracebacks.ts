@@ -18,13 +18,11 @@ const KNOWN_FOR = 10 * MINUTE;
 const MOST_KNOWN = 1000;
 
 export class Tracebacks {
-  /** The leases, by queue and text. The first queue is next. */
+  /** The leases, by queue and text. */
   readonly #waiting = new Map<string, Map<string, bigint[]>>();
   readonly #held = { bytes: 0, leases: 0 };
   /** When each text was sent, by digest and queue. The oldest is first. */
   readonly #sent = new Map<string, number>();
-  /** When each queue can have its next call. */
-  readonly #turns = new Map<string, number>();
   readonly #flushing = new AbortController();
   readonly #ended = new AbortController();
   #sending?: Promise<void>;
@@ -53,11 +51,8 @@ export class Tracebacks {
 
   async #sendAll(): Promise<void> {
     while (this.#waiting.size && !this.#ended.signal.aborted) {
-      const turnOf = (queue: string) => this.#turns.get(queue) ?? 0;
-      const queue = [...this.#waiting.keys()].reduce((one, other) => (turnOf(other) < turnOf(one) ? other : one));
-      await sleep(turnOf(queue) - performance.now(), this.#flushing.signal).catch(() => {});
-      this.#turns.set(queue, performance.now() + PAUSE);
-      await this.#send(queue);
+      for (const queue of [...this.#waiting.keys()]) await this.#send(queue);
+      await sleep(PAUSE, this.#flushing.signal).catch(() => {});
     }
     this.#sending = undefined;
   }
