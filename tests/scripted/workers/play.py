@@ -59,7 +59,9 @@ class Play(Flow):
         return rest.detail
 
     def waits(self, name):
-        """A sleep has the empty name."""
+        """A sleep has the empty name. A wait for a signal can come after one."""
+        if name:
+            self.bench.until("no sleep is left", lambda: (rest := self.rest()) and rest != Rest("waiting", ""))
         assert self.until("waiting") == name
         return self
 

@@ -72,7 +72,7 @@ def test_a_spawn_whose_list_has_changed_waits_for_other_code(bench):
 
 
 def test_removed_calls_are_passed_over_and_a_join_gets_the_results_of_its_own_spawns(bench):
-    removed = [step("a"), {"sleep": 0}, {"send": "mail"}, {"spawn": "old", "count": 3}, JOIN]
+    removed = [step("a"), {"sleep": 0.3}, {"send": "mail"}, {"spawn": "old", "count": 3}, JOIN]
     kept = [{"spawn": "kept", "count": 4}, JOIN, step("b"), wait("go")]
     flow = Play(bench, removed + kept).waits("go")
     deploy(bench, [*kept, {"spawn": "new", "count": 5}, JOIN])
