@@ -104,6 +104,11 @@ fn row(path: &str, Target { label, queue_id, lease, item }: Target) -> (&'static
             let by = Some(list_results_request::By::Lease(lease));
             row!("work", Lease, ListResultsRequest { by })
         }
+        "Queues/ReadArchive" => row!("work", Lease, ReadArchiveRequest { lease }),
+        "Queues/ChangeJobs" => {
+            let change = change_jobs_request::Change::Retry.into();
+            row!("manage", Name, ChangeJobsRequest { queue, change, ids })
+        }
         "Queues/SendSignal" => {
             let by = Some(send_signal_request::By::Id(item));
             row!("signal", Name, SendSignalRequest { queue, by, name })
