@@ -77,7 +77,7 @@ func TestDeployLeavesAJobToOtherCodeForAsLongAsItTakes(t *testing.T) {
 	saved := s.job(id).Saved.Version
 	for range 3 {
 		run(true, day)
-		s.isOffered(id, `waits for a worker with other code: step "sms" is new`)
+		s.isOffered(id, `waits for a worker with other code: this run calls step "sms" where an earlier run called wait`)
 	}
 	s.has(s.job(id).LastError, `if job.Added("sms")`)
 	s.equal([]any{s.job(id).Saved.Version, strings.Count(s.log.String(), "does not count")}, []any{saved, 1})

@@ -33,6 +33,11 @@ type callID struct {
 
 func (c callID) String() string { return fmt.Sprintf("%s %q", c.Call, c.Name) }
 
+// isUnique reports whether a run can use this call's name only once.
+func (c callID) isUnique() bool {
+	return slices.Contains([]string{"step", "send", "spawn", "fold"}, c.Call)
+}
+
 type entry struct {
 	callID
 	Value     json.RawMessage `json:"value,omitzero"`

@@ -117,7 +117,7 @@ const useOnFailure = "To act on the death of a job, use OnFailure (on_failure)"
 func (j *Job) logged(ctx context.Context, id callID, body func(*entry) error) error {
 	return j.alone(id, func() error {
 		f := &j.flow
-		if slices.Contains([]string{"step", "send", "spawn", "fold"}, id.Call) && f.failed == nil {
+		if id.isUnique() && f.failed == nil {
 			if f.uses[callID{Name: id.Name}]++; f.uses[callID{Name: id.Name}] > 1 {
 				return j.mistake("the name %q is used twice: give each step and spawn its own, such as one with the index of its loop", id.Name)
 			}
@@ -133,7 +133,12 @@ func (j *Job) logged(ctx context.Context, id callID, body func(*entry) error) er
 		case f.passed[id] && id.Name != "":
 			return misfit("%v comes later than in an earlier run: keep the old order under `else` of `if job.Added(NAME)`", id)
 		case f.cursor < len(f.log):
-			return misfit("%v is new, but the job is past that point, with %v: put it under `if job.Added(%q)`", id, f.log[f.cursor].callID, cmp.Or(id.Name, id.Call))
+			next := f.log[f.cursor].id()
+			cure := fmt.Sprintf("put a new call under `if job.Added(%q)`, or a removed one under `if !job.Added(%q)`", cmp.Or(id.Name, id.Call), "without "+cmp.Or(next.Name, next.Call))
+			if next.Call == "added" {
+				cure = "deploy code that has this guard again"
+			}
+			return misfit("this run calls %v where an earlier run called %v: %s", id, next, cure)
 		}
 		f.replaying.Store(f.cursor+1 < len(f.log))
 		// This stays after a panic, so that no deferred call takes the place of this one.
@@ -194,6 +199,8 @@ func (j *Job) Added(name string) (isAdded bool) {
 		if isAdded = f.seek(func(e *entry) bool { return e.callID == id && bytes.Equal(e.Value, number) }); isAdded {
 			f.cursor++
 		}
+		// Code without the guard can have run the call that it is named after.
+		isAdded = isAdded || slices.ContainsFunc(f.log[f.cursor:], func(e entry) bool { return e.Name == name && e.id().isUnique() })
 		return nil
 	})
 	return isAdded
@@ -203,6 +210,15 @@ func (j *Job) Added(name string) (isAdded bool) {
 func (j *Job) endFlow(ctx context.Context) error {
 	if j.flow.busy.Load() {
 		return j.mistake("its function returned during a call: make the calls of a flow one at a time")
+	}
+	// The log of a dead letter can be another task's.
+	if f := &j.flow; f.cursor > 0 || j.Source == nil {
+		isSignalled := value(value(j.Saved).WaitFor).State == api.WaitStateSignalled
+		for _, e := range f.log[f.cursor:] {
+			if (e.Call == "wait" || e.Call == "any") && (e.Value != nil || isSignalled && !e.TimedOut) {
+				return j.decide(misfit("this run returns before %v, which has got a signal: restore that call, with its guard or under `if !job.Added(%q)`", e.callID, "without "+e.Name))
+			}
+		}
 	}
 	if j.flow.unjoined.spans != nil {
 		return j.joinAtEnd(ctx)
