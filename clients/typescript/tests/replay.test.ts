@@ -73,6 +73,24 @@ onBoth("a function that throws a saved error again is dead with it, whatever was
   assert.equal(cleanups, errors.length);
 });
 
+onBoth("a job waits for other code if the class of its saved error was renamed", async (app, run) => {
+  const { Declined, Expired } = classes();
+  let kind: typeof Expired = Declined;
+  const flow = (_: object, job: Job) =>
+    job
+      .step("card", () => Promise.reject(new kind("no funds")))
+      .catch((error) => (error instanceof kind ? job.waitFor("paid") : Promise.reject(error)));
+  const task = app.task("task", flow, { maxAttempts: 1 });
+  const id = await task.send({});
+  await run();
+  kind = Expired;
+  await task.signal(id, "paid", null);
+  await run();
+  const { state, error } = await task.status(id);
+  assert.notEqual(state, "dead");
+  assert.match(error, /other code: .*saved error/);
+});
+
 onBoth("a function can try a step several times before its fallback", async (app, run) => {
   let tries = 0;
   const flow = async (_: object, job: Job) => {

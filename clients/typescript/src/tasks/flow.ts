@@ -108,7 +108,9 @@ export class Flow {
   async returned(): Promise<void> {
     this.log.check("the return");
     // The log of a dead letter can be another task's.
-    if (this.log.cursor || !this.host.item.source) await this.children.joinRest();
+    if (!this.log.cursor && this.host.item.source) return;
+    await this.log.checkReturn();
+    await this.children.joinRest();
   }
 
   /** Returns once the entry has its outcome. */

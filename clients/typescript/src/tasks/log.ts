@@ -118,7 +118,9 @@ export class Log {
   /** Whether the job has not passed this point without the entry. */
   added(entry: Entry): boolean {
     if (this.#running) this.check(title(entry));
-    if (!this.#seek(entry) && !this.isAtEnd) return false;
+    // Code without the guard can have run the call that it is named after.
+    if (!this.#seek(entry) && !this.isAtEnd)
+      return UNIQUE.some((call) => (this.#last.get(`${call} '${entry.name}'`) ?? -1) >= this.cursor);
     // The entry of the failed step must come first. The next run asks again.
     if (this.failed) return true;
     if (this.isAtEnd) this.stored.append(entry);
@@ -131,6 +133,17 @@ export class Log {
     if (this.#running) this.mistake(`${what} comes during ${title(this.#running)}: await these calls one at a time`);
     if (this.#ending) throw this.#ending.error;
     if (this.host.stopped) throw this.host.stopped;
+  }
+
+  /** Ends the run if a return here would lose a signal. */
+  async checkReturn(): Promise<void> {
+    const isSignalled = this.host.item.saved?.waitFor?.state === "STATE_SIGNALLED";
+    const wait = this.stored.entries
+      .slice(this.cursor)
+      .find((it) => ["wait", "any"].includes(it.call) && (it.value !== undefined || (isSignalled && !it.timed_out)));
+    if (!wait) return;
+    const cure = `restore that call, with its guard or inside if (!job.added("without ${wait.name}"))`;
+    await this.host.leave(new Misfit(`${OTHER_CODE}the function returns before ${title(wait)}, which has got a signal: ${cure}`));
   }
 
   checkFollowUp(): void {
@@ -198,6 +211,8 @@ export class Log {
   /** The function has thrown this. Returns what ends the run. */
   threw(error: unknown): unknown {
     if (this.#ending) return this.#ending.error;
+    if (isReplayed(error) && !this.isAtEnd)
+      return new Misfit(`${OTHER_CODE}a step's saved error is not caught, ${error}: restore its class, and catch it`);
     return isReplayed(error) ? new Reject("a step has failed for good", { cause: error }) : error;
   }
 
@@ -236,7 +251,11 @@ export class Log {
     if (this.#passed.has(what))
       throw new Misfit(`${OTHER_CODE}code changed: the function calls ${what} later than an earlier run: restore the order`);
     if (!next) return wanted;
-    const cure = `if that call is new, put it inside if (job.added("${wanted.name || wanted.call}"))`;
+    const [name, old] = [wanted, next].map((it) => it.name || it.call);
+    const cure =
+      next.call === "added"
+        ? "deploy code that has this guard again"
+        : `put a new call inside if (job.added("${name}")), or a removed one inside if (!job.added("without ${old}"))`;
     throw new Misfit(`${OTHER_CODE}code changed: the function calls ${what} where an earlier run called ${title(next)}: ${cure}`);
   }
 }
