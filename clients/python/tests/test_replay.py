@@ -4,9 +4,11 @@ import asyncio
 import contextlib
 import errno
 import json
+from collections import Counter
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from decimal import Decimal
+from http import HTTPStatus
 
 import pydantic
 import pytest
@@ -151,6 +153,9 @@ class Opaque(Exception):
     ("make", "facts"),
     [
         (lambda: Declined("visa", code=51), lambda it: (type(it), it.code, it.args)),
+        (lambda: Declined("visa", code={1: (Decimal("9.90"),)}), lambda it: (type(it), it.code)),
+        (lambda: Declined("visa", code=HTTPStatus.PAYMENT_REQUIRED), lambda it: (type(it), it.code)),
+        (lambda: ValueError(Decimal("9.90")), lambda it: (type(it), it.args)),
         (lambda: KeyError("card"), lambda it: (type(it), it.args)),
         (lambda: OSError(errno.ECONNRESET, "reset"), lambda it: (type(it), it.errno)),
         (lambda: json.JSONDecodeError("bad", "{", 1), lambda it: (type(it), it.pos)),
@@ -198,6 +203,45 @@ def test_a_final_error_is_caught_by_a_local_class_and_by_a_base_of_one_that_cann
     id = order.send()
     ftqueue_fake.run(app)
     assert order.result(id) == 0
+
+
+@pytest.mark.parametrize("reaction", ["none", "rejects", "catches"])
+def test_a_job_waits_for_the_class_of_its_saved_error_unless_it_catches_a_base(ftqueue_fake, app, reaction):
+    @app.task(keep_result=60)
+    def order(job):
+        try:
+            job.step("card", str)
+        except kinds:
+            return job.wait_for("paid")
+        except LookupError:
+            if reaction == "rejects":
+                raise ftqueue.Reject from None
+            raise
+
+    kinds = (LookupError,) if reaction == "catches" else ()
+    error = {"class": f"shop:Gone_{reaction}", "message": "no funds", "bases": ["builtins:LookupError"]}
+    log = [{"call": "failed", "name": "card", "value": error}, {"call": "wait", "name": "paid", "value": 7}]
+    id = stored(ftqueue_fake, order, log=log)
+    if reaction != "catches":
+        job = ftqueue_fake.run_one(app)
+        assert (job.state, job.attempts) == ("delayed", 0) and "saved error" in job.last_error
+        kinds = (type(f"Gone_{reaction}", (LookupError,), {}),)
+    ftqueue_fake.run(app, duration=50)
+    assert order.result(id) == 7
+
+
+@pytest.mark.parametrize("value", [{1: 500}, [{"a": {None: 1, 2.5: 2}}], Counter([1, 1]), {1: 1, "1": 2}])
+def test_a_step_without_an_annotation_keeps_the_keys_of_its_value(ftqueue_fake, app, value):
+    seen = []
+
+    @app.task
+    def order(job):
+        seen.append(job.step("credits", lambda: value))
+        job.sleep(0)
+
+    order.send()
+    ftqueue_fake.run(app)
+    assert seen == [value] * 2
 
 
 def test_a_loop_can_try_a_step_again_before_its_fallback(ftqueue_fake, app):

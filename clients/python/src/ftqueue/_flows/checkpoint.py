@@ -46,10 +46,10 @@ def keep(entry: Entry, codec: ReturnCodec, value: object) -> None:
         except MISFITS:
             raise error from None
     else:
-        if "tags" in fields:
-            # JSON alone would make a list of a tuple.
-            with contextlib.suppress(*MISFITS):
-                fields = _with_tags(value)
+        # JSON alone would make a list of a tuple, and text of a key.
+        with contextlib.suppress(*MISFITS):
+            if "typed" not in fields and (with_tags := _with_tags(value))["tags"]:
+                fields = with_tags
     if "typed" in fields:
         fields["typed"] = with_defaults(fields["typed"], {RETURNED: value})
     for name in ("typed", "tags"):

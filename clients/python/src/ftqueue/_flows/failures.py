@@ -7,6 +7,7 @@ from typing import Any
 
 from .._json.load import MISFITS
 from .._json.notes import to_text
+from .._json.tags import tagged, untagged
 
 # The most characters of a message, and of an attribute.
 _MESSAGE, _ATTRIBUTE = 10_000, 1000
@@ -14,11 +15,16 @@ _MESSAGE, _ATTRIBUTE = 10_000, 1000
 
 def describe(error: BaseException) -> dict[str, Any]:
     kind, *bases = (_name(it) for it in type(error).__mro__ if issubclass(it, Exception))
-    fields = {name: it for name, it in vars(error).items() if _is_plain(it)}
-    saved = {"class": kind, "message": str(error)[:_MESSAGE], "bases": bases, "fields": fields}
+    kept = {name: pair for name, it in (vars(error) | {"args": list(error.args)}).items() if (pair := _kept(it))}
+    fields, tags = {name: it[0] for name, it in kept.items()}, {name: it[1] for name, it in kept.items() if it[1]}
+    saved = {"class": kind, "message": str(error)[:_MESSAGE], "bases": bases, "fields": fields, "tags": tags}
     if isinstance(error, ExceptionGroup):
         return saved | {"args": [error.message], "members": [describe(it) for it in error.exceptions]}
-    return saved | {"args": list(error.args) if _is_plain(list(error.args)) else [saved["message"]]}
+    return saved | {"args": fields.pop("args", [saved["message"]])}
+
+
+def is_gone(saved: dict[str, Any]) -> bool:
+    return all(it.__qualname__ != saved.get("class", "").partition(":")[2] for it in _subclasses(Exception))
 
 
 def rebuild(saved: dict[str, Any]) -> Exception:
@@ -36,11 +42,13 @@ def rebuild(saved: dict[str, Any]) -> Exception:
 
 def _instance(kind: type[Exception], saved: dict[str, Any], message: str) -> Exception:
     """It does not call the constructor, whose arguments are unknown."""
-    args = json.loads(to_text(saved.get("args", [message])))
+    plain = json.loads(to_text(saved.get("fields", {}) | {"args": saved.get("args", [message])}))
+    fields = {name: untagged(it, saved.get("tags", {}).get(name)) for name, it in plain.items()}
+    args = fields.pop("args")
     args += [[rebuild(it) for it in saved["members"]]] if "members" in saved else []
     error = kind.__new__(kind, *args)
     object.__setattr__(error, "args", tuple(args))
-    vars(error).update(json.loads(to_text(saved.get("fields", {}))))
+    vars(error).update(fields)
     with contextlib.suppress(Exception):
         if str(error) == message:
             return error
@@ -61,7 +69,11 @@ def _name(kind: type) -> str:
     return f"{kind.__module__}:{kind.__qualname__}"
 
 
-def _is_plain(value: object) -> bool:
-    with contextlib.suppress(*MISFITS):
-        return len(text := to_text(value)) <= _ATTRIBUTE and bool(json.loads(text) == value)
-    return False
+def _kept(value: object) -> tuple[Any, Any] | None:
+    """Its JSON and its tag. A value such as an `IntEnum` has only JSON."""
+    for write in (tagged, lambda it: (it, None)):
+        with contextlib.suppress(*MISFITS):
+            plain, tag = write(value)
+            if len(text := to_text(plain)) <= _ATTRIBUTE and untagged(json.loads(text), tag) == value:
+                return plain, tag
+    return None

@@ -22,7 +22,7 @@ from ..errors import Denied, Error, Full, InvalidRequest, LeaseLost
 from ..values import Progress
 from . import failures, handled, values
 from .checkpoint import Entry, Mismatch, keep, title, unpack
-from .log import Log
+from .log import WITH_OWN_NAME, Log
 from .pause import no_space, space_needed
 from .saver import Saver
 from .values import Ending, Waiting
@@ -30,8 +30,7 @@ from .values import Ending, Waiting
 T = TypeVar("T")
 # A job that expires within so many seconds finishes at a stop. It could be dead before another worker gets it.
 _HAND_OVER = 3600
-# Other calls can repeat.
-_WITH_OWN_NAME = ("step", "send", "spawn", "fold")
+_UNCAUGHT = "this run does not catch a step's saved error, {!r:.200}: restore or import its class, and catch it"
 _NO_TIMEOUT = "a timeout of asyncio cannot limit a wait, because the run ends there: give the call its own `timeout`"
 
 
@@ -54,6 +53,8 @@ class Flow:
         self._step_error: BaseException | None = None
         # The saved failure that the latest call has raised.
         self._replayed: Entry | None = None
+        # The error that stands in for a saved one whose class this process lacks.
+        self._stand_in: Exception | None = None
         # How the run ends, even if the function catches it.
         self._verdict: BaseException | None = None
         self._ending = Ending()
@@ -79,7 +80,8 @@ class Flow:
         with self._judging():
             self._check_call("added", name)
             self._added[name] += 1
-            if self._take(new := {"call": "added", "name": name, "value": self._added[name]}):
+            new = {"call": "added", "name": name, "value": self._added[name]}
+            if self._take(new) or self._log.is_ahead(name):
                 return True
         if is_at_end := not self._log.is_behind:
             self._log.append(new)
@@ -118,7 +120,12 @@ class Flow:
     def ending_after(self, error: BaseException) -> Ending | None:
         """The function has raised this. Returns how the job goes on, or None if the error stands."""
         # Its frames refer to this flow.
-        step_error, self._step_error = self._step_error, None
+        step_error, stand_in, self._step_error, self._stand_in = self._step_error, self._stand_in, None, None
+        # Not at the step: a class can be imported late, and a function that catches its base still fits.
+        is_unfit = error is stand_in or (self._log.is_behind and (stand_in or error in self._job._final_errors))
+        if is_unfit and not self._verdict:
+            with contextlib.suppress(Waiting):
+                self._await_other_code(_UNCAUGHT.format(self._job._final_errors[-1]))
         if self._verdict is None or self._job._stopped or isinstance(error, JobStopped):
             return None
         if step_error is not None and isinstance(self._verdict, _AfterFailure):
@@ -160,6 +167,8 @@ class Flow:
             with self._judging():
                 return self._value(ReturnCodec(function), entry)
         error, self._replayed = failures.rebuild(entry["value"]), entry
+        if failures.is_gone(entry["value"]):
+            self._stand_in = error
         self._job._final_errors = [*self._job._final_errors, error]
         raise error
 
@@ -209,7 +218,7 @@ class Flow:
                 raise
             finally:
                 self._current = None
-            if call in _WITH_OWN_NAME:
+            if call in WITH_OWN_NAME:
                 self._names.add(name)
 
     @contextlib.contextmanager
@@ -243,7 +252,7 @@ class Flow:
             raise FlowError(f"{what} began during {title(self._current)}: a job makes these calls one at a time")
         if self._failed and self._failed != {"call": call, "name": name}:
             raise self._went_on(self._failed)
-        if call in _WITH_OWN_NAME and name in self._names:
+        if call in WITH_OWN_NAME and name in self._names:
             raise FlowError(f"the name {name!r} is used twice: in a loop, give each step and spawn its own")
         if call != "added" and self._job._in_transaction():
             raise FlowError(f"{what} is inside a transaction, whose rollback would not undo it: move it out")

@@ -1,7 +1,6 @@
 """The log of a job's calls. Its end is in the checkpoint, and the rest in the job's archive."""
 
 import bisect
-import json
 from collections import defaultdict
 from typing import Any
 
@@ -16,7 +15,10 @@ _ARCHIVE = {"call": "archive", "name": ""}
 # In bytes: a longer checkpoint goes to the archive, and one save can append this much.
 _SHORT = 16 << 10
 _MOST_APPENDED = MAX_BYTES + (4 << 10)
+_REMOVED = '`if not job.added("without {}"):`'
 _KEEP_VALUES = ("step", "send")
+# Other calls can repeat.
+WITH_OWN_NAME = ("step", "send", "spawn", "fold")
 
 
 class Log:
@@ -57,6 +59,10 @@ class Log:
     def is_behind(self) -> bool:
         return self._is_foreign or self._cursor < len(self._entries)
 
+    @property
+    def has_begun(self) -> bool:
+        return self._cursor > 0
+
     def steps(self) -> list[Entry]:
         return [it for it in (*self._entries, *self._kept.values()) if it["call"] == "step" and "value" in it]
 
@@ -74,13 +80,26 @@ class Log:
     def check_place(self, new: Entry) -> None:
         """Raises `Mismatch` unless this call, which has no entry, can run here."""
         if _key(new) in self._passed:
-            where = "after a call that came later in an earlier run"
-        elif self.is_behind:
-            where = f"where an earlier run called {title(self._entries[self._cursor])}"
-        else:
+            raise Mismatch(f"this run calls {title(new)} later than an earlier run: restore the order")
+        if not self.is_behind:
             return
-        guard = f"if job.added({json.dumps(new['name'] or new['call'], ensure_ascii=False)}):"
-        raise Mismatch(f"this run calls {title(new)} {where}. Put what is new inside `{guard}`, or roll back")
+        saved = self._entries[self._cursor]
+        name, old = (it["name"] or it["call"] for it in (new, saved))
+        cure = f'put a new call inside `if job.added("{name}"):`, or a removed one inside {_REMOVED.format(old)}'
+        if saved["call"] == "added":
+            cure = "deploy code that has this guard again"
+        raise Mismatch(f"this run calls {title(new)} where an earlier run called {title(saved)}: {cure}")
+
+    def check_return(self, is_signalled: bool) -> None:
+        """Raises `Mismatch` if a return here would lose a signal."""
+        for it in self._entries[self._cursor :]:
+            if it["call"] in ("wait", "any") and ("value" in it or (is_signalled and "timed_out" not in it)):
+                cure = f"restore that call, with its guard or inside {_REMOVED.format(it['name'])}"
+                raise Mismatch(f"this run returns before {title(it)}, which has got a signal: {cure}")
+
+    def is_ahead(self, name: str) -> bool:
+        keys = (_key({"call": call, "name": name}) for call in WITH_OWN_NAME)
+        return any(at >= self._cursor for key in keys for at in self._places.get(key, ()))
 
     def has(self, entry: Entry) -> bool:
         return bool(self._cursor) and self._entries[self._cursor - 1] is entry

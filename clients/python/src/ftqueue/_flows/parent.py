@@ -161,6 +161,10 @@ class Parent(Waiter):
             raise FlowError(f"the function returned during {title(self._current)}: an await is missing")
         if self._failed and self._failed["call"] != "step":
             raise self._went_on(self._failed)
+        # The log of a dead letter can be another task's.
+        if self._log.has_begun or not self._job.item.source:
+            with self._judging():
+                self._log.check_return(bool(self._begun and self._begun.state == "signalled"))
         if self._spawns:
             yield from self.join(allow_failures=False, is_read=False)
         self._step_error = None
