@@ -2,6 +2,7 @@
 
 import json
 import math
+import shlex
 from collections.abc import Callable, Coroutine
 from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, cast, overload
 
@@ -64,7 +65,11 @@ class ResultTask(TypedTask[P, R], Generic[P, R]):
             raise results.JobFailed(convert.item(found.item))
         if found.state == pb.GetJobResponse.STATE_GONE or found.result.lost:
             which = f"item {id}" if id else f"the key {key!r}"
-            raise results.NoResult(f"{self.name} has neither a job nor a result for {which} in queue {self.queue!r}")
+            message = f"{self.name} has neither a job nor a result for {which} in queue {self.queue!r}"
+            if id and not key and not found.id:
+                events = f"ftqueue events {shlex.quote(self.queue)} --id {id}"
+                message += f". A retried dead letter has a new id: ask by key, or follow it with `{events}`"
+            raise results.NoResult(message)
         try:
             fields = json.loads(found.result.json)
             plain = fields[RETURNED]
