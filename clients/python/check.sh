@@ -54,7 +54,7 @@ on_python() (
         python_inputs >"$prefix/packages"
     fi
     "$prefix/bin/python" -m pytest --quiet -p no:cacheprovider tests/test_{platforms,arguments,replay}.py \
-        tests/test_retirement.py::test_a_{stopped_job_waits_for_its_own_daemon_and_for_no_helper,cached_helper_ends_with_its_child_and_forgotten_work_does_not}
+        tests/test_retirement.py::test_a_{retired_child_ends_after_its_neighbours_and_its_stop_hooks,cached_helper_ends_with_its_child_and_forgotten_work_does_not}
 )
 
 cd "$package"

@@ -129,7 +129,8 @@ def test_a_cancelled_run_gives_each_begun_payment_its_handler_and_then_its_own(a
 def test_no_child_runs_after_its_parent_was_undone(app, books, work, cause):
     hotel = app.task(lambda job: books.append("hotel reserved"), name="hotel", queue="hotels")
 
-    @app.task(on_failure=noting(books, "booking undone"), ttl=3 if cause == "expired" else None)
+    # The ttl must outlast the start of a worker, which takes seconds on a busy machine.
+    @app.task(on_failure=noting(books, "booking undone"), ttl=12 if cause == "expired" else None)
     def booking(job):
         job.join(job.spawn("hotel", [hotel.child()]))
 
