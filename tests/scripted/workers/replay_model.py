@@ -1,6 +1,6 @@
 """What a flow must do under changing code, by "Reading the log" in the task convention. It uses no library.
 
-Code is a list of calls in the form of `play.json`: steps, sends, waits for one signal, and `added`. No name repeats.
+Code is a list of calls in the form of `play.json`: steps, sends, waits for one signal, and `added`. Only a guard shares a name.
 """
 
 from dataclasses import dataclass, field
@@ -31,7 +31,10 @@ class Job:
     def run(self, code):
         self.outcomes = []
         try:
-            self._call_all(code, 0)
+            read = self._call_all(code, 0)
+            for kind, name in self.log[read:]:
+                if kind == "wait" and name in self.signals:
+                    raise Rests("stalled", name)
             self.state, self.at = "done", ""
         except Rests as rest:
             self.state, self.at = rest.args
@@ -49,7 +52,8 @@ class Job:
                 read = self.log.index(entry, read) + 1
 
             if kind == "added":
-                read = self._call_all(call.get("then" if has_entry else "else", []), read)
+                is_added = has_entry or any((each, name) in self.log[read:] for each in ("step", "send"))
+                read = self._call_all(call.get("then" if is_added else "else", []), read)
             elif not has_entry:
                 raise Rests("stalled", name)
             elif kind == "wait" and name not in self.signals:

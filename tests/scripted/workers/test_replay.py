@@ -1,6 +1,7 @@
 """A waiting flow survives an edit of its code."""
 
 import pytest
+from bench import QUEUE
 from flow import OTHER_CODE, Flow, parents
 from play import Play, deploy, step, wait
 
@@ -99,6 +100,65 @@ def test_a_job_that_is_past_an_added_call_takes_the_old_branch(bench):
     for flow, payment in (old, "cheque"), (new, "card"):
         flow.waits("paid").signal("paid")
         assert (flow.outcomes(), flow.steps()) == ([payment, True], [payment])
+
+
+@pytest.mark.parametrize("last", [wait("paid"), wait("paid", "cancelled")], ids=["wait", "any"])
+def test_a_function_does_not_return_before_a_wait_that_a_signal_has_ended(bench, last):
+    bench.set(max_attempts=1)
+    flow = Play(bench, [wait("paid"), step("deposit"), last, step("book")]).waits("paid")
+    flow.signal("paid", 10)
+    bench.until("the deposit is booked", flow.steps)
+    flow.waits("paid")
+    deploy(bench, [wait("paid")])
+    flow.signal("paid", 90)
+    assert "has got a signal" in flow.until("stalled")
+    deploy(bench, [wait("paid"), {"added": "without paid", "else": [last]}, step("book")])
+    assert flow.goes_on().outcomes() in ([10, 90, "book"], [10, ["paid", 90], "book"])
+
+
+@pytest.mark.parametrize("is_paid", [True, False])
+def test_a_function_returns_before_saved_calls_unless_one_has_read_a_signal(bench, is_paid):
+    flow = Play(bench, [step("mail"), wait("paid", timeout=3600 if is_paid else 0), step("book"), {"sleep": 3600}])
+    if is_paid:
+        flow.waits("paid").signal("paid", None)
+    bench.until("it has booked", lambda: "book" in flow.steps())
+    flow.waits("")
+    deploy(bench, [step("mail")])
+    bench.client.change_items(QUEUE, "retry_now", [flow.id])
+    bench.until("it has woken", lambda: (rest := flow.rest()) and rest.state != "waiting")
+    assert "paid" in flow.until("stalled") if is_paid else flow.outcomes() == ["mail"]
+
+
+def test_the_error_of_a_call_in_front_of_a_removed_one_gives_both_cures(bench):
+    flow = Play(bench, [step("mail"), wait("paid")]).waits("paid")
+    deploy(bench, [step("charge")])
+    flow.signal("paid")
+    error = flow.until("stalled").lower()
+    assert 'job.added("charge")' in error and 'job.added("without mail")' in error
+    deploy(bench, [{"added": "without mail", "else": [step("mail"), wait("paid")]}, step("charge")])
+    assert flow.goes_on().outcomes() == ["mail", True, "charge"]
+
+
+def test_the_error_of_a_call_in_front_of_a_saved_guard_asks_for_that_guard(bench):
+    flow = Play(bench, [{"added": "sms", "then": [wait("read")]}, step("charge")]).waits("read")
+    deploy(bench, [step("charge")])
+    flow.signal("read")
+    error = flow.until("stalled").lower()
+    assert "sms" in error and "guard" in error and 'added("charge")' not in error
+
+
+@pytest.mark.parametrize(
+    ("calls", "outcomes"),
+    [([step("new")], ["new"]), ([{"send": "new"}], []), ([{"spawn": "new", "count": 3}, JOIN], [5])],
+    ids=["step", "send", "spawn"],
+)
+def test_added_is_true_if_code_without_the_guard_has_made_its_call(bench, calls, outcomes):
+    flow = Play(bench, [*calls, wait("go")]).waits("go")
+    # The name of a wait does not count.
+    guards = [{"added": "new", "then": calls, "else": [step("old")]}, {"added": "go", "then": [step("never")]}]
+    deploy(bench, [*guards, wait("go")])
+    flow.signal("go")
+    assert flow.outcomes() == [*outcomes, True]
 
 
 def test_an_unknown_field_that_is_empty_is_ignored(bench):

@@ -33,14 +33,17 @@ class Developer:
 
     def release(self):
         """Edits the last release, or rolls back to one of the three before it."""
-        change = self.rng.choice(["add", "guard", "guard", "replace", "remove", "rename", "roll back", "roll back"])
+        change = self.rng.choice(["add", "unguard", "replace", "remove", "rename", *["guard", "roll back"] * 2])
         code = list(self.releases[-1])
         place = self.rng.randrange(len(code))
         match change:
             case "add":
                 code.insert(self.rng.randint(0, len(code)), self.new_call())
             case "guard":
-                code.insert(place, {"added": next(self.names), "then": [self.new_call()]})
+                call = self.new_call()
+                code.insert(place, {"added": replay_model.identity(call)[1], "then": [call]})
+            case "unguard":
+                code = [each for call in code for each in call.get("then", [call])]
             case "replace":
                 code[place] = {"added": next(self.names), "then": [self.new_call()], "else": [code[place]]}
             case "remove" if len(code) > 3:
