@@ -15,7 +15,7 @@ _CONTAINERS = {kind.__name__: kind for kind in (list, tuple, set, frozenset, dic
 
 def tagged(value: Any) -> tuple[Any, Any]:
     """Raises `TypeError` for any other class."""
-    kind = Path if isinstance(value, Path) else dict if isinstance(value, dict) else type(value)
+    kind: type = Path if isinstance(value, Path) else dict if isinstance(value, dict) else type(value)
     if kind in ATOMS:
         return value, None
     if kind in _SCALARS:
