@@ -2,6 +2,7 @@
 
 import contextlib
 import dataclasses
+import sys
 from collections.abc import Callable, Mapping, Sequence
 from datetime import timedelta
 from typing import Any, ParamSpec, Unpack, cast
@@ -107,6 +108,8 @@ class Job(FlowMethods):
     # Its host sets these too: to pause its time limit, and to learn where that moves.
     _untimed: Callable[[], contextlib.AbstractContextManager[None]] = contextlib.nullcontext
     _on_move: Callable[[float], None] | None = None
+    # It has noted a follow-up inside `except`.
+    _reacts = False
 
     def __init__(self, item: Item, *, task: str = "") -> None:
         self.item = item
@@ -204,6 +207,8 @@ class Job(FlowMethods):
         if target not in among and len(batches) == _MAX_QUEUES:
             raise ValueError(f"the follow-ups of a job can go to at most {_MAX_QUEUES} queues and topics: {_SPAWN}")
         self._follow_up_bytes = size
+        handled = sys.exception()
+        self._reacts |= handled is not None and not isinstance(handled, WaitTimeout)
         among.setdefault(target, []).append(item)
 
     def __repr__(self) -> str:

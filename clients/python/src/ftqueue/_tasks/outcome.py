@@ -103,7 +103,7 @@ def raised(job: Job, error: BaseException, *, after_signal: bool = False) -> Giv
         level = logging.WARNING if _is_last(job) else logging.INFO
     trace = error if is_fault and error.__traceback__ else None
     back = failed(job, text, is_final=_rejects(job, error), level=level, trace=trace)
-    if job._follow_up_bytes and (back.dead or _is_last(job)):
+    if job._reacts or (job._follow_up_bytes and (back.dead or _is_last(job))):
         message = "%r has failed, so it sends no follow-up: react with job.send, or with on_failure"
         log.warning(message, job)
     return dataclasses.replace(
