@@ -284,7 +284,10 @@ def test_jobs_are_stopped_at_their_time_limit(app, client):
     app.run(until_empty=True)
     free.set()
     assert sorted(cleaned) == ["async", "thread"]
-    assert [item.last_error for item in client.list_items("default")] == ["stopped at its time limit of 0.3 s"] * 3
+    *stopped, left = (item.last_error for item in client.list_items("default"))
+    assert stopped == ["stopped at its time limit of 0.3 s"] * 2
+    assert left.startswith("stopped at its time limit of 0.3 s, but this still ran: thread 'ftqueue-job-")
+    assert f" in wait, called from {__file__}:" in left
 
 
 def test_a_job_stops_when_its_lease_is_lost(app, client):
