@@ -7,7 +7,7 @@ use super::entry::{Call, Entry};
 use super::store::Store;
 use crate::client::worker::results::LONGEST;
 use crate::client::worker::saver::NO_SPACE;
-use crate::client::{Children, Job};
+use crate::client::{Children, Job, WaitState};
 
 /// The error of a failed join has these words.
 pub(super) const FAILED: &str = "of its children failed";
@@ -107,9 +107,18 @@ impl Log {
             ));
         } else if let Some(Entry { call: saved, .. }) = self.store.entries.get(self.cursor) {
             let name = if call.name.is_empty() { &call.kind } else { &call.name };
-            return Err(format!(
-                "code changed: {call} is new, but this job has already saved {saved}. Put the new call inside `if job.added(\"{name:.100}\")`, or roll back"
-            ));
+            let (difference, gone) = (
+                format!("code changed: {call} has no place before the saved {saved}"),
+                &saved.name,
+            );
+            return Err(match &*saved.kind {
+                "added" => format!(
+                    "{difference}. Deploy code that has the guard `if job.added(\"{gone:.100}\")` again"
+                ),
+                _ => format!(
+                    "{difference}. If the first is new, put it inside `if job.added(\"{name:.100}\")`. If the second was removed, keep it inside `if !job.added(\"without {gone:.100}\")`"
+                ),
+            });
         }
         let saved = self.store.entries.get(self.cursor).cloned();
         Ok(saved.unwrap_or_else(|| Entry { call: call.clone(), ..Entry::default() }))
@@ -138,6 +147,18 @@ impl Log {
         self.cursor += 1;
     }
 
+    /// A wait ahead that has got a signal. A function that returns before it would drop that, or has taken it for another wait.
+    pub(super) fn signalled_ahead(&self, job: &Job) -> Option<&Call> {
+        let wait = job.saved().and_then(|it| it.wait_for.as_ref());
+        let is_woken = wait.is_some_and(|it| it.state == WaitState::Signalled);
+        let has_signal = |it: &&Entry| {
+            it.call.is_wait() && (it.sender.is_some() || is_woken && !it.is_finished())
+        };
+        // The handler of a dead letter is seldom the function that saved its log.
+        let mut ahead = self.store.entries[self.cursor..].iter().filter(|_| job.source().is_none());
+        ahead.find(has_signal).map(|it| &it.call)
+    }
+
     /// The open call has taken the entry at the cursor, if there is one.
     pub(super) fn advance(&mut self) {
         self.cursor += usize::from(self.replays());
@@ -148,7 +169,11 @@ impl Log {
         let entry = Entry::new("added", name, count);
         if !self.find(|it| it.call == entry.call && it.value == entry.value) {
             if self.replays() {
-                return false;
+                // Code without the guard can have made the call.
+                let is_it = |it: &Entry| {
+                    it.call.name == name && !it.call.is_wait() && it.call.kind != "added"
+                };
+                return self.store.entries[self.cursor..].iter().any(is_it);
             }
             self.store.push(entry);
         }

@@ -107,7 +107,12 @@ impl Flow {
                 item.headers.remove(BATCH);
                 item.body = body;
             }
+            let job = self.job.clone();
             let value = function(self).await?;
+            let unread = run.log("the return")?.signalled_ahead(&job).map(ToString::to_string);
+            if let Some(wait) = unread {
+                return Err(run.differ(format!("code changed: the function returns before {wait}, which has got a signal. Keep that call inside `if !job.added(\"without it\")`")));
+            }
             if !run.log("the return")?.unjoined.labels.is_empty() {
                 run.call(Box::pin(run.join_at_end())).await?;
             }
