@@ -2070,13 +2070,14 @@ type ChangeJobsRequest struct {
 	// What is done.
 	Change Change `wire:"2"`
 	// Which jobs; all that the change applies to if it is not set. One that takes dead jobs also takes the queue's dead letters.
+	// A cancel or a removal refuses one that is set and empty.
 	Filter *ItemFilter `wire:"3"`
 	// Only the jobs with these ids: up to 10,000. A job keeps its id as a dead letter. The filter can then have only states.
 	IDs []uint64 `wire:"4"`
 	// Changes nothing, and tells what the same request would find and leave out.
 	DryRun bool `wire:"5"`
-	// The next_page_token of the call before, or the start_token of a dry run; empty for the first call. The request
-	// must still mean the same jobs.
+	// The next_page_token of the call before, or the start_token of a dry run; empty for the first call. It is refused
+	// with another queue, change, filter, ids or to_queue.
 	PageToken string `wire:"6"`
 	// For a move: the queue that gets the jobs. If empty, each dead letter goes back to its source, which is a retry.
 	ToQueue string `wire:"7"`
@@ -2188,7 +2189,7 @@ const (
 	WhyNoSuchJob Why = 8
 	// They were found, but the change had no effect on them.
 	WhyUnchanged Why = 9
-	// They are dead letters or descendants in a queue for which the caller lacks a permission.
+	// They are dead letters in a queue for which the caller lacks a permission.
 	WhyNotAllowed Why = 10
 	// The dead-letter queue is missing, or the caller cannot read it. The count is 0.
 	WhyLettersHidden Why = 11
@@ -2196,11 +2197,13 @@ const (
 	WhyRemoved Why = 12
 	// They are removed, but stay visible as dead until they are settled.
 	WhySettling Why = 13
+	// They are descendants in a queue that the caller cannot manage.
+	WhyOutOfReach Why = 14
 )
 
 // String returns the value as a word, or as a number if it is of a newer release.
 func (v Why) String() string {
-	return word(v, map[Why]string{0: "unspecified", 1: "cancelled", 2: "expired", 3: "error_not_kept", 4: "handler", 5: "waiting", 6: "in_flow", 7: "no_source", 8: "no_such_job", 9: "unchanged", 10: "not_allowed", 11: "letters_hidden", 12: "removed", 13: "settling"})
+	return word(v, map[Why]string{0: "unspecified", 1: "cancelled", 2: "expired", 3: "error_not_kept", 4: "handler", 5: "waiting", 6: "in_flow", 7: "no_source", 8: "no_such_job", 9: "unchanged", 10: "not_allowed", 11: "letters_hidden", 12: "removed", 13: "settling", 14: "out_of_reach"})
 }
 
 // LogValue gives a log in JSON the word too.

@@ -38,8 +38,8 @@ async fn peek_events_and_move_explain_a_flow() {
     has(&run(&cluster, &words("peek top --parent 1 --limit 3")).2, "there are more");
     has(&ok(&cluster, &words("peek a")), "child of top, job 1");
 
-    has(&run(&cluster, &words("move b --to a")).2, "2 jobs stayed: parents and children stay");
-    has(&run(&cluster, &words("move top --to a")).2, "1 job stayed: parents and children stay");
+    has(&run(&cluster, &words("move b --to a")).2, "2 jobs stay: parents and children cannot");
+    has(&run(&cluster, &words("move top --to a")).2, "1 job stays: parents and children cannot");
     ok(&cluster, &words("cancel a 3"));
     ok(&cluster, &words("purge b --id 2"));
     client.ack(&[take(&client, "b").await.lease]).await.unwrap();
@@ -174,7 +174,7 @@ async fn only_the_retry_of_a_live_job_needs_permissions_on_its_children() {
         .await
         .unwrap();
     for (line, exit, said) in [
-        ("retry top 1 --with-children", 1, "1 descendant could not be retried"),
+        ("retry top 1 --with-children", 1, "leaves out 1 descendant: you need"),
         ("peek top --parent 1", 0, "parts is left out"),
         ("cancel top 1 --with-children", 0, ""),
     ] {

@@ -103,7 +103,7 @@ async fn waits_and_handlers_stay_in_a_move_and_stop_an_import() {
     assert_eq!(run(&cluster, &["import", "copy", &file, "--flow-jobs", "rerun"]).0, 0);
     assert_eq!(client.get_queue("copy").await.unwrap().answer.ready, 1);
 
-    has(&run(&cluster, &words("move q --to copy")).2, "stays while it waits for a signal");
+    has(&run(&cluster, &words("move q --to copy")).2, "cannot move while it waits for a signal");
     let unset = "set q --no-on-failure ship --no-exempt-wakes";
     assert_eq!(ok(&cluster, &words(unset)), "q: lease 1m, 20 attempts\n");
 }

@@ -84,12 +84,16 @@ async fn a_request_that_could_change_more_than_it_names_is_refused() {
     ok(&cluster, &words("send q a"));
     let mut client = QueuesClient::new(cluster.replicas[0].channel().await);
     let filter = Some(ItemFilter { states: vec![77], ..Default::default() });
+    let of_cancel =
+        last_page(&cluster, ChangeJobsRequest { dry_run: true, ..request(Change::Cancel) }).await;
     for wrong in [
         request(Change::Unspecified),
         ChangeJobsRequest { change: 77, ..request(Change::Remove) },
         ChangeJobsRequest { filter, ..request(Change::Remove) },
         ChangeJobsRequest { to_queue: "other".into(), ..request(Change::Remove) },
         ChangeJobsRequest { failed_only: true, ..request(Change::Remove) },
+        ChangeJobsRequest { filter: Some(ItemFilter::default()), ..request(Change::Remove) },
+        ChangeJobsRequest { page_token: of_cancel.start_token, ..request(Change::Remove) },
         ChangeJobsRequest { page_token: "?".into(), ..request(Change::Remove) },
     ] {
         assert_eq!(
@@ -135,4 +139,48 @@ async fn letters_that_cannot_go_back_do_not_use_up_a_limit() {
     ok(&cluster, &words("delete gone --yes"));
     assert_eq!(said(&cluster, "move failed --back --limit 2").0, "moved 2 jobs of failed back\n");
     assert_eq!(bodies(&cluster, "q"), serde_json::json!(["0", "1"]));
+}
+
+#[tokio::test]
+async fn a_removal_takes_the_jobs_that_it_has_counted_although_some_have_died_since() {
+    for (state, dead_queue, removed) in [(Some(State::Dead), "", 1), (None, "failed", 3)] {
+        let cluster = Cluster::start_with(1, &[QUICK]).await;
+        let client = client_of(&cluster);
+        ok(&cluster, &words("set failed --create"));
+        ok(&cluster, &["set", "q", "--create", "--dead-queue", dead_queue]);
+        send(&client, "q", (0..3).map(|it| NewJob::new(it.to_string()).header("tenant", "b")))
+            .await;
+        bury(&client, "q", 1, "503").await;
+        let running = leases(&take(&client, "q", "w", 2).await);
+        let (states, headers) =
+            (state.into_iter().map(Into::into).collect(), [("tenant".into(), "b".into())].into());
+        let remove = ChangeJobsRequest {
+            filter: Some(ItemFilter { states, headers, ..Default::default() }),
+            ..request(Change::Remove)
+        };
+        let dry = last_page(&cluster, ChangeJobsRequest { dry_run: true, ..remove.clone() }).await;
+        client.release(&running, Release::failed("503").dead()).await.unwrap();
+        let done =
+            last_page(&cluster, ChangeJobsRequest { page_token: dry.start_token, ..remove }).await;
+        assert_eq!((dry.found, done.changed), (removed, removed), "{state:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_cancelled_dead_letter_is_still_a_job_of_its_queue() {
+    let cluster = Cluster::start_with(1, &[QUICK]).await;
+    let client = client_of(&cluster);
+    ok(&cluster, &words("set failed --create"));
+    ok(&cluster, &words("set q --create --dead-queue failed"));
+    send(&client, "q", ["a", "b"].map(NewJob::new)).await;
+    bury(&client, "q", 2, "503").await;
+    ok(&cluster, &words("cancel q 1 2"));
+    assert_eq!(bodies(&cluster, "q --state dead"), serde_json::json!(["a", "b"]));
+    assert_eq!(said(&cluster, "retry q").0, "retried 0 jobs of q\n");
+    assert_eq!(said(&cluster, "retry q 1").0, "retried 1 job of q\n");
+    assert_eq!(said(&cluster, "purge q --state dead --yes").0, "removed 1 job of q\n");
+    assert_eq!(
+        [bodies(&cluster, "q"), bodies(&cluster, "failed")],
+        [serde_json::json!(["a"]), serde_json::json!([])]
+    );
 }

@@ -106,7 +106,7 @@ async fn nothing_changes_without_consent_or_with_a_wrong_filter() {
 
     for (words, exit, said) in [
         (&["purge", "q", "--group", "a"][..], 2, "Remove 3 jobs of q for good? Cannot ask"),
-        (&["purge", "q"], 2, "q holds 6 jobs"),
+        (&["purge", "q"], 2, "Remove 6 jobs of q for good?"),
         (&["cancel", "q"], 2, "Cancel 2 leased jobs of q? Cannot ask"),
         (&["cancel", "q", "--group", "a"], 2, "Cancel 1 leased job of q? Cannot ask"),
         (

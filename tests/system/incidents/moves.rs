@@ -33,7 +33,10 @@ async fn dead_items_show_their_source_and_go_back_to_it() {
     ok(&cluster, &words("delete other"));
     let (exit, out, err) = run(&cluster, &words("move failed --back"));
     assert_eq!((exit, &*out), (0, "moved 1 job of failed back\n"), "{err}");
-    assert!(err.starts_with("2 jobs stayed"), "{err}");
+    assert!(
+        err.contains("1 job stays: only a job that died") && err.contains("queue that is gone"),
+        "{err}"
+    );
     let back = json(&cluster, &words("peek q")).remove(0);
     assert!(back["body"] == "q" && back["attempts"] == 0 && back["source"].is_null(), "{back}");
     assert!(back["move_time_ms"].as_u64() >= back["push_time_ms"].as_u64(), "{back}");
@@ -58,20 +61,18 @@ async fn a_move_takes_all_ready_items_or_says_why_not() {
         ("move none --to target", 1, "QUEUE_NOT_FOUND"),
         ("move q --to targte", 1, "did you mean target?"),
         ("move target --to none", 1, "missing  none"),
-        ("move q --to target", 1, "before   moved "),
-        ("move q --to target", 1, "move fewer with --limit"),
+        ("move q --to target", 1, "before   moved 1500 jobs"),
+        ("move q --to target", 1, "once workers have made room"),
     ] {
         let (exit, _, err) = run(&cluster, &words(line));
         assert!(exit == expected && err.contains(said), "{line}: {exit}, {err}");
     }
+    said(&cluster, "set target --max-items 0");
     let limited = json(&cluster, &words("move q --to target --limit 100"));
     assert_eq!(limited, [json!({ "moved": 100, "stayed": 0 })]);
-    said(&cluster, "set target --max-items 0");
-    let rest = client.get_queue("q").await.unwrap().answer.ready;
-    assert!(rest > 1_000, "{rest} jobs fit into one call");
     let (moved, left) = said(&cluster, "move q --to target");
     assert_eq!(left, "q still has 1 leased job\n");
-    assert_eq!(moved, format!("moved {rest} jobs of q to target\n"));
+    assert_eq!(moved, "moved 600 jobs of q to target\n");
     assert_eq!(peek(&cluster, &[]), json!([1]), "a leased job stays");
     let bodies = each(&json(&cluster, &words("peek target --limit 9999")), "body");
     assert_eq!(bodies, (2..=2_201).map(|body| body.to_string()).collect::<Value>());
@@ -95,7 +96,7 @@ async fn a_move_keeps_delays_and_the_order_of_a_group() {
     ok(&cluster, &words("set target --create"));
     send(&client, "q", ["first", "second"].map(|body| NewJob::new(body).group("g"))).await;
     let lease = take(&client, "q", "w", 1).await[0].lease;
-    assert!(said(&cluster, "move q --to target").1.starts_with("1 job stayed"));
+    assert!(said(&cluster, "move q --to target").1.starts_with("1 job stays"));
     ok(&cluster, &["release", &lease.to_string(), "--delay", "1h"]);
     ok(&cluster, &words("send q later --delay 1h"));
     let ready_only = client.move_jobs("q", Some("target"), None, drop).await.unwrap();
@@ -136,7 +137,7 @@ async fn a_filter_lets_no_job_overtake_its_group() {
     ] {
         ok(&cluster, &words(line));
     }
-    assert!(said(&cluster, "move q --to target --header kind=x").1.starts_with("1 job stayed"));
+    assert!(said(&cluster, "move q --to target --header kind=x").1.starts_with("1 job stays"));
     assert_eq!(bodies(&cluster, "target"), json!(["b1"]));
     assert_eq!(bodies(&cluster, "q"), json!(["a1", "a2"]));
 }

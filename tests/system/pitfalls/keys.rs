@@ -113,10 +113,12 @@ async fn a_purge_by_key_asks_if_it_cannot_see_the_jobs() {
     site.add_caller("ops", "push = ['*']\nmanage = ['*']");
     let cluster = site.start(1, &[QUICK]).await;
     let run = |line| site.run(&cluster, "ops", &words(line));
-    assert_eq!(run("send q x --key 7").exit, 0);
+    for line in ["send q x --key 7 --header task=a", "send q x --key 7 --header task=b"] {
+        assert_eq!(run(line).exit, 0);
+    }
     let refused = run("purge q --key 7");
-    assert!(refused.exit == 2 && refused.err.contains("pass --yes"), "{refused:?}");
-    assert_eq!(run("purge q --key 7 --yes").out, "removed 1 job of q\n");
+    assert!(refused.exit == 2 && refused.err.contains("hidden task 2"), "{refused:?}");
+    assert_eq!(run("purge q --key 7 --yes").out, "removed 2 jobs of q\n");
 }
 
 #[tokio::test]

@@ -288,16 +288,16 @@ async fn while_an_upgrade_is_held_the_commands_take_the_same_jobs_or_say_so() {
         SaveRequest { lease: receive(), version: 1, children, wait: Some(0), ..Default::default() };
     api.save(save).await.unwrap();
 
-    let warning = ["has not finished", "add --with-children"];
-    assert_eq!(tells(&cluster, "retry q", 0, &warning), "retried 1 job of q\n");
+    assert_eq!(tells(&cluster, "retry q", 0, &["1 cancelled job"]), "retried 1 job of q\n");
     assert_eq!(bodies(&cluster, "q --state dead"), json!(["cancelled"]));
-    tells(&cluster, "cancel q 3", 0, &warning);
-    for (line, state) in [("cancel", "dead"), ("retry", "ready"), ("cancel", "dead")] {
+    quietly(&cluster, &["cancel q 3"]);
+    assert_eq!(record(&cluster, "peek parts")["state"], "dead");
+    for (line, state) in [("retry", "ready"), ("cancel", "dead")] {
         assert_eq!(record(&cluster, &format!("{line} q 3 --with-children"))["descendants"], 1);
         assert_eq!(record(&cluster, "peek parts")["state"], state);
     }
-    // A mode that is ignored would resume the job.
-    tells(&cluster, "retry q --cause cancelled --from-start", 1, &["upgrade"]);
+    // A mode that is ignored could start the job again.
+    tells(&cluster, "retry q --cause cancelled --resume", 1, &["upgrade"]);
     assert_eq!(record(&cluster, "retry q 3 --from-start")["retried"], 1);
     assert_eq!(bodies(&cluster, "parts"), json!([]));
 }

@@ -305,7 +305,7 @@ async fn as_many_dead_letters_go_back_as_fit() {
     quietly(&cluster, &["set letters --create", set, "send q 1 2 3 4 5"]);
     bury(&client, "q", 5, "503").await;
     quietly(&cluster, &["set q --override --max-items 3"]);
-    let told = ["QUEUE_AT_LIMIT", "retried 3 jobs", "the other dead letters stay"];
+    let told = ["QUEUE_AT_LIMIT", "retried 3 jobs", "the other jobs stay"];
     tells(&cluster, "retry q --failed", 1, &told);
     assert_eq!(bodies(&cluster, "q"), json!(["1", "2", "3"]));
     client.ack(&leases(&take(&client, "q", "w", 3).await)).await.unwrap();

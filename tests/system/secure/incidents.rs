@@ -50,11 +50,11 @@ async fn the_audit_log_has_the_ids_and_the_count_of_changed_items() {
     assert!(refused.exit != 0 && refused.err.contains("lacks the right read"), "{refused:?}");
 
     for (caller, words, parts) in [
-        ("blind", "cancel q 4 99", [r#"action="cancel""#, r#"ids="4,99" count=1 "#]),
+        ("blind", "cancel q 4 99", [r#"action="cancel""#, r#"ids="4" count=1 "#]),
         ("blind", "retry q 4", [r#"action="retry""#, r#"ids="4" count=1 "#]),
         ("admin", "purge q --group a --yes", [r#"action="remove""#, r#"ids="1-3,5" count=4 "#]),
         ("blind", "purge q --id 4", [r#"call="RemoveItems""#, r#"ids="4" count=1 "#]),
-        ("blind", "purge q --state ready --yes", [r#"state="ready""#, " count=2 "]),
+        ("blind", "purge q --state ready --yes", [r#"action="remove""#, " count=2 "]),
     ] {
         let before = executed().len();
         let ran = site.run(&cluster, caller, &Vec::from_iter(words.split(' ')));

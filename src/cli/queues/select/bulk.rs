@@ -17,7 +17,7 @@ use crate::cli::queues::lookup::subscriptions::hint_at_events;
 use crate::client::{CallError, ItemState};
 use crate::model::text::shown_apart;
 use crate::net::proto::change_jobs_request::Change;
-use crate::net::proto::{ChangeJobsRequest, ChangeJobsResponse};
+use crate::net::proto::{ChangeJobsRequest, ChangeJobsResponse, ItemFilter};
 
 /// The most ids of one request.
 const MOST_IDS: usize = 10_000;
@@ -52,8 +52,12 @@ impl<'a> Bulk<'a> {
         states: &[ItemState],
     ) -> Self {
         let (queue, change, wanted) = (queue.to_owned(), change.into(), filter.for_items(states).0);
-        let request =
-            ChangeJobsRequest { queue, change, filter: Some(wanted), ..Default::default() };
+        let request = ChangeJobsRequest {
+            queue,
+            change,
+            filter: Some(wanted).filter(|it| *it != ItemFilter::default()),
+            ..Default::default()
+        };
         let states = filter.state().map_or_else(|| states.to_vec(), |state| vec![state]);
         Self { caller, request, filter, kind: in_words(&states) }
     }
@@ -93,8 +97,19 @@ impl<'a> Bulk<'a> {
                 &dry,
             );
         }
-        let of_owners = self.of_several_tasks(&dry);
-        if let Some(why) = of_owners.as_ref().filter(|_| self.request.change() == Change::Move) {
+        let (of_owners, is_move) =
+            (self.of_several_tasks(&dry), self.request.change() == Change::Move);
+        let names_flow = self.request.with_descendants && self.filter.task().is_none();
+        if let Some(key) = self.filter.naming_key().filter(|_| names_flow && dry.found == 0) {
+            tell(&format!(
+                "{} has no job with the key {} that can be {}",
+                named(&self.request.queue),
+                shown_apart(key),
+                words(&self.request)[2]
+            ));
+            return Ok(Exit::Refused);
+        }
+        if let Some(why) = of_owners.as_ref().filter(|_| is_move) {
             tell(why);
             return Ok(Exit::Usage);
         }
@@ -108,7 +123,10 @@ impl<'a> Bulk<'a> {
             {
                 return Ok(exit);
             }
-            None if !self.filter.is_at_most_state() && self.filter.naming_key().is_none() => {
+            None if !is_move
+                && !self.filter.is_at_most_state()
+                && self.filter.naming_key().is_none() =>
+            {
                 self.caller.hint(&format!("found {found}"))
             }
             _ => {}

@@ -51,6 +51,9 @@ impl Places {
             filter.0.states.clear();
             let source = filter.0.source_queue.get_or_insert_with(|| place.source_queue.clone());
             let can_match = place.source_queue.is_empty() || *source == place.source_queue;
+            // A letter that was cancelled is dead in its dead-letter queue.
+            let filter =
+                if place.source_queue.is_empty() { filter } else { filter.state(ItemState::Dead) };
             can_match.then(|| filter.state(ItemState::Ready))
         };
         self.all.iter().filter_map(|place| Some((place, search(place)?))).collect()

@@ -71,7 +71,7 @@ pub(super) fn report(
     response: &ChangeJobsResponse,
 ) -> io::Result<Exit> {
     let ChangeJobsResponse { skipped, left_dead, .. } = response;
-    let unreached = left_out(response, Why::NotAllowed);
+    let unreached = left_out(response, Why::NotAllowed) + left_out(response, Why::OutOfReach);
     if unreached > 0 {
         record["unreached"] = unreached.into();
     }

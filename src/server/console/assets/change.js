@@ -41,6 +41,8 @@ export function sum(responses, field) {
  * @returns {Promise<Plan>}
  */
 export async function dryRun(request, progress) {
+  // The server takes an empty filter for a mistake.
+  if (Object.values(request.filter ?? {}).every((it) => it === undefined || it.length === 0)) delete request.filter;
   /** @type {Counts} */
   let dry = {};
   for await (dry of pages("ChangeJobs", { ...request, dryRun: true })) {

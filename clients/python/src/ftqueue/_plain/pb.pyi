@@ -1828,6 +1828,7 @@ class LeftOut(_message.Message):
         WHY_LETTERS_HIDDEN: _ClassVar[LeftOut.Why]
         WHY_REMOVED: _ClassVar[LeftOut.Why]
         WHY_SETTLING: _ClassVar[LeftOut.Why]
+        WHY_OUT_OF_REACH: _ClassVar[LeftOut.Why]
     WHY_UNSPECIFIED: LeftOut.Why
     WHY_CANCELLED: LeftOut.Why
     WHY_EXPIRED: LeftOut.Why
@@ -1842,6 +1843,7 @@ class LeftOut(_message.Message):
     WHY_LETTERS_HIDDEN: LeftOut.Why
     WHY_REMOVED: LeftOut.Why
     WHY_SETTLING: LeftOut.Why
+    WHY_OUT_OF_REACH: LeftOut.Why
     WHY_FIELD_NUMBER: _ClassVar[int]
     COUNT_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]

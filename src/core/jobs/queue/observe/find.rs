@@ -121,6 +121,13 @@ impl Queues {
         self.named(name)?.record(id)?.cause()
     }
 
+    /// The ids of up to 1,000 leased jobs of a queue.
+    pub(crate) fn running(&self, name: &Name) -> Vec<u64> {
+        let leased =
+            self.named(name).and_then(StoredQueue::work).map(|it| it.indexes.leased.iter());
+        leased.into_iter().flatten().take(MAX_TOUCHED).map(|(_, id)| *id).collect()
+    }
+
     /// Every later job of a queue has this id or a higher one; 0 if there is no such queue.
     pub(crate) fn next_id_of(&self, name: &Name) -> u64 {
         self.named(name).map_or(0, |it| it.ready().next_id())

@@ -3,6 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use prost::Message as _;
+use twox_hash::XxHash3_64;
+
 use super::cursor::Cursor;
 use crate::core::jobs::queue::Queues;
 use crate::model::operation::Name;
@@ -56,7 +59,9 @@ pub(super) struct Place {
 
 impl Asked {
     pub(super) fn of(request: ChangeJobsRequest) -> Result<(Self, Cursor), Failure> {
-        let (change, mut check) = (request.change(), Check::default());
+        let (change, mut check, request_hash) =
+            (request.change(), Check::default(), hash_of(&request));
+        let is_filter_empty = request.filter == Some(ItemFilter::default());
         let ChangeJobsRequest {
             queue,
             filter,
@@ -77,7 +82,8 @@ impl Asked {
         let rest = ItemFilter { states: Vec::new(), key: String::new(), cause: 0, ..given.clone() };
         let (mut filter, ids) = (check.filter(given), BTreeSet::from_iter(ids));
         let is_retry = matches!(change, Change::Retry | Change::RetryNow);
-        let cursor = Cursor::of_token(&page_token);
+        let cursor = Cursor::of_token(&page_token)
+            .filter(|it| page_token.is_empty() || it.request_hash == request_hash);
 
         let is_named = !ids.is_empty() || filter.key.is_some();
         let applies: &[State] = match change {
@@ -119,7 +125,17 @@ impl Asked {
                 "is only for a retry, or a move back",
             ),
             ("failed_only", failed_only && !is_retry, "is set, but the change is no retry"),
-            ("page_token", cursor.is_none(), "is not a token of a call before"),
+            (
+                "page_token",
+                cursor.is_none(),
+                "is not a token of a call before, with the same queue, change and jobs",
+            ),
+            // A variable that is not set must not come to mean all jobs.
+            (
+                "filter",
+                is_filter_empty && matches!(change, Change::Cancel | Change::Remove),
+                "is empty: leave it out to take all jobs",
+            ),
         ] {
             if is_wrong {
                 check.wrong(field, why);
@@ -154,7 +170,7 @@ impl Asked {
             needs_read: rest != ItemFilter::default(),
             is_for_all: is_whole && limit == 0,
         };
-        Ok((asked, cursor.unwrap_or_default()))
+        Ok((asked, Cursor { request_hash, ..cursor.unwrap_or_default() }))
     }
 
     pub(super) fn is_retry(&self) -> bool {
@@ -188,10 +204,14 @@ impl Asked {
         {
             let is_own = queue == self.queue;
             let source: Box<str> = if is_own { "".into() } else { self.queue.to_string().into() };
-            let mut filter = Filter {
-                states: [State::Ready].into_iter().collect(),
-                ..Filter::clone(&self.filter)
+            // A letter that was cancelled is dead in its dead-letter queue.
+            let states: &[State] = match self.change {
+                _ if is_own => &[State::Ready],
+                Change::Remove => &[],
+                _ => &[State::Ready, State::Dead],
             };
+            let mut filter =
+                Filter { states: states.iter().copied().collect(), ..Filter::clone(&self.filter) };
             let wanted = filter.death.queue.get_or_insert_with(|| source.clone());
             let can_match = if is_own { has_own } else { *wanted == source || wanted.is_empty() };
             if !is_own {
@@ -215,4 +235,17 @@ impl Asked {
         }
         places
     }
+}
+
+/// Of all that says which jobs a request means, and what becomes of them.
+fn hash_of(
+    ChangeJobsRequest { queue, change, filter, ids, to_queue, .. }: &ChangeJobsRequest,
+) -> u64 {
+    let (queue, to_queue, ids, mut filter) =
+        (queue.clone(), to_queue.clone(), ids.clone(), filter.clone());
+    // A map has no fixed order.
+    let headers = BTreeSet::from_iter(filter.iter_mut().flat_map(|it| it.headers.drain()));
+    let meant =
+        ChangeJobsRequest { queue, change: *change, filter, ids, to_queue, ..Default::default() };
+    XxHash3_64::oneshot(&[meant.encode_to_vec(), format!("{headers:?}").into_bytes()].concat())
 }

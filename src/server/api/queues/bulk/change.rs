@@ -8,11 +8,12 @@ use super::cursor::Cursor;
 use super::search::Found;
 use crate::core::jobs::queue::{Queues, RetryAsked};
 use crate::model::operation::Name;
-use crate::model::operation::work::{Item, ItemAction, Selection, State, Way};
+use crate::model::operation::work::{Item, ItemAction, JobOp, Selection, State, Way, Which};
 use crate::net::proto::ChangeFlowRequest;
 use crate::net::proto::change_flow_request::{Action, By};
 use crate::net::proto::change_jobs_request::Change;
 use crate::net::proto::left_out::Why;
+use crate::server::api::queues::retries::chosen;
 use crate::server::callers::Right;
 
 impl Bulk<'_> {
@@ -57,7 +58,7 @@ impl Bulk<'_> {
         let cursor = &mut self.cursor;
         cursor.sums.changed += page.jobs;
         cursor.sums.descendants += page.descendants;
-        cursor.note(Why::NotAllowed, page.unreached);
+        cursor.note(Why::OutOfReach, page.unreached);
         cursor.note(Why::Removed, page.gone);
         cursor.note_dead(page.skipped, page.left_dead);
         cursor.within_flow = page.next_page_token;
@@ -92,6 +93,13 @@ impl Bulk<'_> {
         let mut tried = jobs.len() as u64;
         match self.asked.change {
             change if change == Change::Move || self.asked.is_retry() && place.has_letters => {
+                // Only a live letter can move.
+                let dead = Vec::from_iter(
+                    jobs.iter().filter(|it| it.item.state == State::Dead).map(|it| it.item.id),
+                );
+                if !dead.is_empty() && !dry_run {
+                    self.changes.change(queue, ItemAction::Retry, chosen(dead)).await?;
+                }
                 tried = self.move_all(queue, selection.ids, cursor).await?;
             }
             Change::Retry | Change::RetryNow => {
@@ -158,8 +166,16 @@ impl Bulk<'_> {
         cursor: &mut Cursor,
     ) -> Result<(), Status> {
         let (name, ids) = (queue.clone(), selection.ids.clone());
-        cursor.sums.changed +=
-            u64::from(self.changes.change(queue, ItemAction::Remove, selection).await?);
+        // The timeline counts a purge as a loss, unless it names one job.
+        let is_named = !self.asked.ids.is_empty() || self.asked.filter.key.is_some();
+        let work = match (
+            queue.to_string().into(),
+            is_named && ids.len() == 1 && selection == chosen(ids.clone()),
+        ) {
+            (queue, true) => JobOp::Remove { queue, which: Which::Ids(selection.ids) },
+            (queue, false) => JobOp::Change { queue, action: ItemAction::Remove, selection },
+        };
+        cursor.sums.changed += u64::from(self.changes.order(work).await?);
         let is_leaving =
             |job: Item| job.flow.and_then(|it| it.life).is_some_and(|it| it.leaves.is_some());
         let read = move |it: &Queues| {

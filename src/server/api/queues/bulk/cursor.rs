@@ -34,6 +34,12 @@ pub(super) struct Cursor {
     /// How many jobs were found or left out.
     #[prost(uint64, tag = "6")]
     pub(super) seen: u64,
+    /// Which jobs its request means.
+    #[prost(fixed64, tag = "9")]
+    pub(super) request_hash: u64,
+    /// The jobs that were running at the first call, if the request means no such job. They rise.
+    #[prost(uint64, repeated, tag = "10")]
+    pub(super) running: Vec<u64>,
     #[prost(message, required, tag = "7")]
     pub(super) sums: ChangeJobsResponse,
 }
@@ -70,7 +76,8 @@ impl Cursor {
 
     /// The one that goes through the same jobs again.
     pub(super) fn start(&self) -> Self {
-        Self { before_lease: self.before_lease, ends: self.ends.clone(), ..Self::default() }
+        let Self { before_lease, ends, request_hash, running, .. } = self.clone();
+        Self { before_lease, ends, request_hash, running, ..Self::default() }
     }
 
     /// The first id of its place that it must not take.

@@ -27,7 +27,7 @@ use super::retries::Changes;
 use crate::core::jobs::queue::Queues;
 use crate::model::operation::Name;
 use crate::model::operation::work::limits::MAX_TOUCHED;
-use crate::model::operation::work::{JobOp, Way};
+use crate::model::operation::work::{JobOp, State, Way};
 use crate::net::proto::change_jobs_request::Change;
 use crate::net::proto::left_out::Why;
 use crate::net::proto::{ChangeJobsRequest, ChangeJobsResponse, FreeKeyRequest};
@@ -104,18 +104,27 @@ impl Bulk<'_> {
         }
 
         let (asked, viewer) = (self.asked.clone(), self.changes.call.viewer());
-        let (places, ends, next_lease) = self
-            .changes
-            .read(move |it| {
-                let places = asked.places(it, &viewer);
-                let end =
-                    |place: &Place| if place.is_hidden { 0 } else { it.next_id_of(&place.queue) };
-                let ends = Vec::from_iter(places.iter().map(end));
-                (places, ends, it.next_lease())
-            })
-            .await?;
+        let read = move |it: &Queues| {
+            let (places, takes_running) =
+                (asked.places(it, &viewer), asked.filter.states.allows(State::Leased));
+            let end = |place: &Place| match place.queue != asked.queue {
+                _ if place.is_hidden => 0,
+                // A job that it has counted can become a dead letter meanwhile.
+                true if takes_running && !asked.is_retry() => u64::MAX,
+                _ => it.next_id_of(&place.queue),
+            };
+            let mut running = if takes_running || !asked.ids.is_empty() {
+                Vec::new()
+            } else {
+                it.running(&asked.queue)
+            };
+            running.sort_unstable();
+            (Vec::from_iter(places.iter().map(end)), it.next_lease(), running, places)
+        };
+        let (ends, before_lease, running, places) = self.changes.read(read).await?;
         if self.cursor.before_lease == 0 {
-            (self.cursor.ends, self.cursor.before_lease) = (ends, next_lease);
+            (self.cursor.ends, self.cursor.before_lease, self.cursor.running) =
+                (ends, before_lease, running);
         }
         Ok(places)
     }

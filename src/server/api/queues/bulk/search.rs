@@ -146,7 +146,15 @@ impl Asked {
             let is_live = !place.has_letters && job.item.state != State::Dead;
             let is_for_nothing = self.change == Change::Retry && is_live && !job.is_parent()
                 || has_newer && job.item.is_outdated;
+            // These have come, or have stopped running, since the first call.
+            let is_new = match job.item.past.as_ref().and_then(|it| it.source.as_ref()) {
+                Some(source) if place.queue != self.queue => {
+                    cursor.ends.first().is_none_or(|end| source.id >= *end)
+                }
+                _ => cursor.running.binary_search(&job.item.id).is_ok(),
+            };
             if is_for_nothing
+                || is_new
                 || self.spares_later_runs()
                     && !(is_live && self.change == Change::Retry)
                     && job.item.lease >= cursor.before_lease

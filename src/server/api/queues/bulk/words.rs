@@ -14,7 +14,7 @@ pub(super) fn explained(left: &LeftOut, asked: &Asked, places: &[Place]) -> Stri
     };
     let (jobs, stay) = (some("job"), if left.count == 1 { "stays" } else { "stay" });
     let place = |is_it: fn(&Place) -> bool| {
-        places.iter().find(|it| is_it(it)).map(|it| shown_apart(&it.queue.to_string()))
+        places.iter().rfind(|it| is_it(it)).map(|it| shown_apart(&it.queue.to_string()))
     };
     match (left.why(), asked.change) {
         (Why::Cancelled, _) => format!(
@@ -81,7 +81,7 @@ pub(super) fn explained(left: &LeftOut, asked: &Asked, places: &[Place]) -> Stri
             };
             format!("{} {stay} in {name}: {needs}", some("dead letter"))
         }
-        (Why::NotAllowed, _) => format!(
+        (Why::NotAllowed | Why::OutOfReach, _) => format!(
             "this leaves out {}: you need the permission `manage` on all queues of the flow",
             some("descendant")
         ),
