@@ -95,7 +95,7 @@ impl Run {
             allow_siblings: self.random.per_mille(500),
             finished_step: self.has_signals() && self.random.per_mille(300),
             read_signal: if self.has_signals() { self.random.below(3) } else { 0 },
-            wait_for: None,
+            ..Save::default()
         }
     }
 

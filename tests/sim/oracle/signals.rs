@@ -53,7 +53,12 @@ impl Run {
                 let (save, name) = (self.save(&job), self.random.pick(&["yes", "yes", "no", ""]));
                 let timeout =
                     self.maybe(if name.is_empty() { 1_000 } else { 700 }, &[0, 30, 30, 300]);
-                let wait_for = Some(WaitFor { name: name.into(), timeout, time: self.now });
+                let wait_for = Some(WaitFor {
+                    other_names: Vec::new(),
+                    name: name.into(),
+                    timeout,
+                    time: self.now,
+                });
                 JobOp::Save(Save {
                     wait_for,
                     wait: save.wait.filter(|_| self.random.per_mille(200)),

@@ -133,8 +133,13 @@ fn every_failure() -> Vec<Expected> {
         (
             rejected(Rejection::ArchiveFull),
             (Code::InvalidArgument, "ARCHIVE_FULL", "limit_bytes=67108864 sequence=12"),
+            "the job's saved steps would exceed 64 MiB, or 2,000 appends: let a new job take over the rest of its work",
         ),
-        (Failure::ArchiveLost, (Code::DataLoss, "BODY_LOST", "outcome=unknown")),
+        (
+            Failure::ArchiveLost,
+            (Code::DataLoss, "BODY_LOST", "outcome=unknown"),
+            "no replica has an intact copy of the job's saved steps: see `ftqueue check-bodies`",
+        ),
         (
             rejected(Rejection::SignalsFull),
             (Code::ResourceExhausted, "SIGNALS_FULL", "limit=32 limit_bytes=32768 sequence=12"),

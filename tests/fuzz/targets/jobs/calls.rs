@@ -149,8 +149,12 @@ fn report(input: &mut Unstructured<'_>, job: &Item, now: u64) -> JobOp {
                 children: Vec::from_iter((!one_in(input, 4)).then_some(child)),
                 wait: one_in(input, 2).then_some(0),
                 finished_step: one_in(input, 4),
+                archive: Vec::from_iter(one_in(input, 4).then(|| Content::of_body(b"steps"))),
+                is_detached: one_in(input, 8),
+                recovers: one_in(input, 8),
                 wait_for: one_in(input, 8).then(|| WaitFor {
                     name: "go".into(),
+                    other_names: vec!["stop".into()],
                     timeout: Some(900),
                     time: now,
                 }),

@@ -73,7 +73,12 @@ impl Known {
             let wait = &mut saved.mailbox.get_or_insert_default().wait;
             if wait.as_ref().is_none_or(|old| old.name != new.name) {
                 let end = new.timeout.map(|it| new.time + it);
-                *wait = Some(SignalWait { name: new.name.clone(), end, has_timed_out: false });
+                *wait = Some(SignalWait {
+                    name: new.name.clone(),
+                    other_names: Vec::new(),
+                    end,
+                    has_timed_out: false,
+                });
             }
         }
     }
