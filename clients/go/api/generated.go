@@ -2106,7 +2106,8 @@ const (
 	ChangeRetryNow Change = 2
 	// Jobs become dead. Without states, ids or a key, it takes the live ones. A filter takes failure handlers only by their task.
 	ChangeCancel Change = 3
-	// Jobs are removed. Without a filter or ids, that frees the keys of Policy.key_window too.
+	// Jobs are removed. Without a filter or ids, that frees the keys of Policy.key_window too. A filter on bodies or headers
+	// takes failure handlers only by their task.
 	ChangeRemove Change = 4
 	// Ready and delayed jobs go to to_queue, as many as fit. See MoveItems.
 	ChangeMove Change = 5
@@ -2177,7 +2178,7 @@ const (
 	WhyExpired Why = 2
 	// The filter is on the error, and a full memory has dropped theirs.
 	WhyErrorNotKept Why = 3
-	// They are failure handlers, and the cancel does not name their task.
+	// They are failure handlers, and the filter does not name their task.
 	WhyHandler Why = 4
 	// They wait for children, a signal or another job.
 	WhyWaiting Why = 5
@@ -2199,11 +2200,13 @@ const (
 	WhySettling Why = 13
 	// They are descendants in a queue that the caller cannot manage.
 	WhyOutOfReach Why = 14
+	// They are dead letters whose saved steps may have been undone. They can only go back, which asks SetQueueRequest.undoes.
+	WhyMustGoBack Why = 15
 )
 
 // String returns the value as a word, or as a number if it is of a newer release.
 func (v Why) String() string {
-	return word(v, map[Why]string{0: "unspecified", 1: "cancelled", 2: "expired", 3: "error_not_kept", 4: "handler", 5: "waiting", 6: "in_flow", 7: "no_source", 8: "no_such_job", 9: "unchanged", 10: "not_allowed", 11: "letters_hidden", 12: "removed", 13: "settling", 14: "out_of_reach"})
+	return word(v, map[Why]string{0: "unspecified", 1: "cancelled", 2: "expired", 3: "error_not_kept", 4: "handler", 5: "waiting", 6: "in_flow", 7: "no_source", 8: "no_such_job", 9: "unchanged", 10: "not_allowed", 11: "letters_hidden", 12: "removed", 13: "settling", 14: "out_of_reach", 15: "must_go_back"})
 }
 
 // LogValue gives a log in JSON the word too.

@@ -1,5 +1,6 @@
 //! `ChangeJobs` as a generated client calls it. The other tests here reach it through the commands.
 
+use ftqueue::Save;
 use ftqueue::testing::proto::change_jobs_request::Change;
 use ftqueue::testing::proto::item::State;
 use ftqueue::testing::proto::left_out::Why;
@@ -183,4 +184,33 @@ async fn a_cancelled_dead_letter_is_still_a_job_of_its_queue() {
         [bodies(&cluster, "q"), bodies(&cluster, "failed")],
         [serde_json::json!(["a"]), serde_json::json!([])]
     );
+}
+
+#[tokio::test]
+async fn no_move_forgets_a_refund_and_no_search_of_bodies_removes_one() {
+    let cluster = Cluster::start_with(1, &[QUICK]).await;
+    let client = client_of(&cluster);
+    for line in [
+        "set failed --create",
+        "set parked --create",
+        "set q --create --dead-queue failed --on-failure order",
+    ] {
+        ok(&cluster, &words(line));
+    }
+    for (body, is_refunded) in [("a52", true), ("a53", false)] {
+        send(&client, "q", [NewJob::new(body).header("task", "order")]).await;
+        let lease = take(&client, "q", "w", 1).await[0].lease;
+        client.save(Save::new(lease, 1).checkpoint("charged")).await.unwrap();
+        client.release(&[lease], Release::failed("no").dead()).await.unwrap();
+        match is_refunded {
+            true => drop(client.ack(&leases(&take(&client, "q", "w", 1).await)).await.unwrap()),
+            false => bury(&client, "q", 1, "503").await,
+        }
+    }
+    let (out, err) = said(&cluster, "move failed --to parked");
+    assert!(out.starts_with("moved 0 jobs") && err.contains("can only go back"), "{out}{err}");
+    assert_eq!(client.move_jobs("failed", Some("parked"), None, drop).await.unwrap().moved, 0);
+    let (_, err) = said(&cluster, "purge q --body a53 --state dead --yes");
+    assert!(err.contains("leaves out 1 failure handler"), "{err}");
+    assert_eq!(bodies(&cluster, "q --task order.on_failure"), serde_json::json!(["a53"]));
 }

@@ -47,13 +47,17 @@ pub(crate) struct MoveArguments {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     limit: Option<u64>,
 
+    /// Only count the jobs that can move
+    #[arg(long)]
+    dry_run: bool,
+
     #[command(flatten)]
     filter: FilterArguments,
 }
 
 /// Runs `move`.
 pub(crate) async fn run(
-    MoveArguments { queue, to, back: _, limit, filter }: MoveArguments,
+    MoveArguments { queue, to, back: _, limit, dry_run, filter }: MoveArguments,
 ) -> io::Result<Exit> {
     let (caller, name) = (queue.caller(), queue.name.as_str());
     let objections = [
@@ -67,10 +71,11 @@ pub(crate) async fn run(
     }
     let mut bulk = Bulk::new(caller.clone(), (name, Change::Move), &filter, &[]);
     (bulk.request.to_queue, bulk.request.limit) = (to.unwrap_or_default(), limit.unwrap_or(0));
-    let exit = bulk.by_filter(ConsentArguments::default(), |_, _| None).await?;
+    let exit = bulk.by_filter(ConsentArguments { yes: false, dry_run }, |_, _| None).await?;
     if exit == Exit::Ok
         && filter.simple() == Some(Simple::All)
         && limit.is_none()
+        && !dry_run
         && !caller.json
         && let Ok(left) = caller.client.get_queue(name).await.map(|it| it.answer)
     {

@@ -153,7 +153,7 @@ pub(crate) struct CancelArguments {
     waiting: bool,
 
     /// Count the descendants too. They end with their parents also without this
-    #[arg(long, conflicts_with = "dry_run")]
+    #[arg(long)]
     with_children: bool,
 
     #[command(flatten)]

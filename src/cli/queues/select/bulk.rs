@@ -23,7 +23,7 @@ use crate::net::proto::{ChangeJobsRequest, ChangeJobsResponse, ItemFilter};
 const MOST_IDS: usize = 10_000;
 
 /// Whether a command asks, and whether it acts.
-#[derive(Args, Clone, Copy, Debug, Default)]
+#[derive(Args, Clone, Copy, Debug)]
 pub(crate) struct ConsentArguments {
     /// Do not ask
     #[arg(long)]

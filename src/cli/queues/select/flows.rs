@@ -1,5 +1,7 @@
 //! What the commands say of parents, children, signals and failure handlers.
 
+use std::iter::once;
+
 use crate::cli::output::utc::utc;
 use crate::cli::queues::common::json::{cause_name, since_1970};
 use crate::cli::queues::common::output::named;
@@ -21,8 +23,10 @@ pub(crate) fn children_line(job: &Job) -> Option<String> {
 pub(crate) fn other_lines(job: &Job) -> Vec<String> {
     let wait = job.signal_wait().map(|wait| {
         let until = wait.end_time.map(|time| format!(" until {}", utc(since_1970(time))));
-        let what =
-            wait.name.as_deref().map(|name| format!("waits for signal {}", shown_apart(name)));
+        let what = wait.name.as_ref().map(|name| {
+            let names = once(name).chain(&wait.other_names).map(|it| shown_apart(it));
+            format!("waits for signal {}", Vec::from_iter(names).join(" or "))
+        });
         what.unwrap_or_else(|| "sleeps".to_owned()) + &until.unwrap_or_default()
     });
     let unread = |Signal { name, sender, .. }: &Signal| {

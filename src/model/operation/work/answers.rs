@@ -196,6 +196,19 @@ impl Item {
         }
     }
 
+    /// Whether it is a dead letter whose saved steps may have been undone, and `to` is not its source. Only a move back asks
+    /// whether it can resume, and any other move forgets that it has died.
+    #[cfg(feature = "server")]
+    pub(crate) fn must_go_back_instead(&self, to: &Name) -> bool {
+        use super::Handled::{Absent, Unknown};
+        let source = self.past.as_ref().and_then(|it| it.source.as_ref());
+        let Some((flow, source)) = self.flow.as_deref().zip(source) else { return false };
+        let is_handled =
+            flow.life.as_ref().is_some_and(|it| !matches!(it.handler, Unknown | Absent));
+        let is_undone = |it: &super::Saved| it.version > 0 && (is_handled || it.has_recovered);
+        flow.saved.as_deref().is_some_and(is_undone) && Name::from(&*source.queue) != *to
+    }
+
     /// Its content, and then the checkpoints that it has. Each can be a stub.
     pub fn contents(&self) -> impl Iterator<Item = &Content> {
         let checkpoint = self.flow.as_deref().and_then(Flow::checkpoint);

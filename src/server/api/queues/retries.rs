@@ -239,10 +239,17 @@ impl<'a> Changes<'a> {
         way: Way,
     ) -> Result<u32, Status> {
         let (names, letters) = ([from.clone(), to.clone()], ids.clone());
-        let left = self
-            .read(move |it| it.letters_left_dead([&names[0], &names[1]], &letters, way))
-            .await?;
-        let stays = BTreeSet::from_iter(left.iter().map(|it| it.id));
+        let read = move |it: &Queues| {
+            let [from, to] = &names;
+            let is_bound =
+                |id: &u64| it.whole_item(from, *id).is_some_and(|it| it.must_go_back_instead(to));
+            (
+                it.letters_left_dead([from, to], &letters, way),
+                BTreeSet::from_iter(letters.into_iter().filter(is_bound)),
+            )
+        };
+        let (left, mut stays) = self.read(read).await?;
+        stays.extend(left.iter().map(|it| it.id));
         let ids = ids.into_iter().filter(|id| !stays.contains(id)).collect();
         let (queue, is_trusted) =
             (from.to_string().into(), self.call.viewer().has(Right::Work, to));

@@ -1829,6 +1829,7 @@ class LeftOut(_message.Message):
         WHY_REMOVED: _ClassVar[LeftOut.Why]
         WHY_SETTLING: _ClassVar[LeftOut.Why]
         WHY_OUT_OF_REACH: _ClassVar[LeftOut.Why]
+        WHY_MUST_GO_BACK: _ClassVar[LeftOut.Why]
     WHY_UNSPECIFIED: LeftOut.Why
     WHY_CANCELLED: LeftOut.Why
     WHY_EXPIRED: LeftOut.Why
@@ -1844,6 +1845,7 @@ class LeftOut(_message.Message):
     WHY_REMOVED: LeftOut.Why
     WHY_SETTLING: LeftOut.Why
     WHY_OUT_OF_REACH: LeftOut.Why
+    WHY_MUST_GO_BACK: LeftOut.Why
     WHY_FIELD_NUMBER: _ClassVar[int]
     COUNT_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]

@@ -197,8 +197,7 @@ impl Asked {
             vec![Place { queue, filter, has_letters: false, is_hidden: false, is_allowed: true }];
         // A search for dead jobs misses the letters in the queue itself, because those are ready. A retry sends them back.
         let has_own = self.is_retry() || !self.filter.states.allows(State::Ready);
-        let (mut next, mut seen) =
-            (Some(self.queue.clone()).filter(|_| self.with_letters), Vec::new());
+        let (mut next, mut seen) = (self.with_letters.then(|| self.queue.clone()), Vec::new());
         while let Some(queue) =
             next.take().filter(|it| seen.len() <= LETTER_DEPTH && !seen.contains(it))
         {

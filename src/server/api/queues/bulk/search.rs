@@ -186,16 +186,22 @@ impl Asked {
         let flow = job.item.flow.as_deref();
         let is_dead = place.has_letters || job.item.state == State::Dead;
         let is_letter = job.item.past.as_ref().is_some_and(|it| it.source.is_some());
-        let is_handler = flow.is_some_and(|it| it.failure.is_some());
+        let is_unnamed_handler = flow.is_some_and(|it| it.failure.is_some())
+            && self.ids.is_empty()
+            && self.filter.task.is_none();
         Some(match (self.change, job.cause) {
             _ if !place.filter.allows_error(error_of(&job.item)) => Why::ErrorNotKept,
             (_, Some(Cause::Cancelled)) if self.failed_only && is_dead => Why::Cancelled,
             (_, Some(Cause::Expired)) if self.failed_only && is_dead => Why::Expired,
             // A handler has the body of its job, so the filter of an earlier cancel finds it too. Without it, nothing undoes that job.
-            (Change::Cancel, _)
-                if is_handler && self.ids.is_empty() && self.filter.task.is_none() =>
-            {
+            (Change::Cancel, _) if is_unnamed_handler => Why::Handler,
+            (Change::Remove, _) if is_unnamed_handler && self.filter.is_about_content() => {
                 Why::Handler
+            }
+            (Change::Move, _)
+                if self.to.as_ref().is_some_and(|to| job.item.must_go_back_instead(to)) =>
+            {
+                Why::MustGoBack
             }
             (Change::RetryNow, _) if job.is_held() => Why::Waiting,
             (Change::Move, _) if job.is_parent() || flow.is_some_and(|it| it.parent.is_some()) => {

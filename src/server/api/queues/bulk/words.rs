@@ -27,6 +27,13 @@ pub(super) fn explained(left: &LeftOut, asked: &Asked, places: &[Place]) -> Stri
         (Why::ErrorNotKept, _) => format!(
             "this leaves out {jobs} whose error was dropped for lack of memory: --error 'not kept' finds those"
         ),
+        (Why::MustGoBack, _) => format!(
+            "{jobs} {stay}: a dead letter whose saved steps may have been undone can only go back to its source"
+        ),
+        (Why::Handler, Change::Remove) => format!(
+            "this leaves out {}: to remove those, add --task TASK{HANDLER}",
+            some("failure handler")
+        ),
         (Why::Handler, _) => format!(
             "this leaves out {}: to cancel those, add --task TASK{HANDLER}",
             some("failure handler")
