@@ -403,8 +403,6 @@ impl Queues {
         length: impl Fn(&mut Reader<'_>) -> Result<usize, Malformed>,
     ) -> Result<(), Malformed> {
         let (clock, last_lease) = (self.clock, self.last_lease);
-        // From this level on, a cancel gives plain jobs a record, even before the memory limit is agreed.
-        let any_can_be_new = self.level >= Level::V0_4;
         self.fill_last(|queue_id, queue, leases| {
             loop {
                 let length = length(reader)?;
@@ -416,11 +414,7 @@ impl Queues {
                 let (ready, lease) = (queue.ready(), record.lease);
                 let known = ready.plain_runs().get(id).is_some()
                     || queue.work().is_some_and(|it| it.records.contains(id));
-                let can_be_new = record.has_options()
-                    || record.past().is_some()
-                    || record.flow().is_some()
-                    || any_can_be_new;
-                let leases_given = u64::from(!can_be_new || record.has_notes())..=last_lease;
+                let leases_given = u64::from(record.has_notes())..=last_lease;
                 if known || !(1..ready.next_id()).contains(&id) || !leases_given.contains(&lease) {
                     return Err(Malformed("an item that was handed out has impossible numbers"));
                 }
