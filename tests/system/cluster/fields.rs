@@ -126,6 +126,10 @@ impl Random {
                     // An item has one of the two.
                     message.clear_field_by_name("body");
                 }
+                if field.name() == "archive" {
+                    message.clear_field_by_name("children");
+                    message.set_field_by_name("checkpoint", usual_value(&Kind::Bytes, 1));
+                }
                 if (kind.name(), field.name()) == ("Batch", "topic") {
                     message.clear_field_by_name("queue");
                 }
@@ -165,6 +169,7 @@ fn usual(kind: &MessageDescriptor) -> DynamicMessage {
         "key_scope",
         "digest",
         "json",
+        "archive",
     ];
     for field in kind
         .fields()

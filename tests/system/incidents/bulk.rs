@@ -144,11 +144,13 @@ async fn letters_that_cannot_go_back_do_not_use_up_a_limit() {
 
 #[tokio::test]
 async fn a_removal_takes_the_jobs_that_it_has_counted_although_some_have_died_since() {
-    for (state, dead_queue, removed) in [(Some(State::Dead), "", 1), (None, "failed", 3)] {
+    for (state, dead_queue, removed) in
+        [(Some(State::Dead), "", 1), (None, "--dead-queue failed", 3)]
+    {
         let cluster = Cluster::start_with(1, &[QUICK]).await;
         let client = client_of(&cluster);
         ok(&cluster, &words("set failed --create"));
-        ok(&cluster, &["set", "q", "--create", "--dead-queue", dead_queue]);
+        ok(&cluster, &words(format!("set q --create {dead_queue}").trim_end()));
         send(&client, "q", (0..3).map(|it| NewJob::new(it.to_string()).header("tenant", "b")))
             .await;
         bury(&client, "q", 1, "503").await;

@@ -45,6 +45,7 @@ impl Story {
             version: self.family.version,
             checkpoint: Some(Content::of_body(CHECKPOINT)),
             progress: Some(PROGRESS),
+            archive: Vec::from_iter(save.children.is_empty().then(|| Content::of_body(b"steps"))),
             ..save
         }))
     }

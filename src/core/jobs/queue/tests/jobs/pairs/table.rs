@@ -105,7 +105,7 @@ pub(super) const FEATURES: &[Feature] = &[
     ("NewItem.delay",                   |it| it.job.delay = Some(5), &[]),
     ("NewItem.due_time",                |it| it.job.due_time = Some(NOW + 5), &[]),
     ("NewItem.priority",                |it| it.job.priority = Some(3), &[]),
-    ("Save Save.checkpoint Save.progress Save.finished_step", |it| it.saves = true, &[]),
+    ("Save Save.checkpoint Save.archive Save.progress Save.finished_step", |it| it.saves = true, &[]),
     ("SetQueue.paused",                 |it| it.pauses = true, &[]),
     ("SetQueue.lease_duration",         |it| it.queue.lease = Some(20), &[]),
     ("Policy.max_items",                |it| it.queue.max_items = Some(3), &[]),
@@ -154,6 +154,7 @@ pub(super) const FEATURES: &[Feature] = &[
         &[(LAST_ATTEMPT, "2 3 1@failed:ready"), ("hurry", "2 3 1@failed:ready")]),
     ("Policy.keep_keys Policy.dead_queue", |it| (it.keyed().queue.keep_keys, it.has_dead_queue) = (Some(300), true), LETTER_ONCE),
     ("NewItem.replace NewItem.group",   |it| it.debounced().job.group = Some("g".into()), LATEST_WINS),
+    ("NewItem.replace NewItem.max_delay", |it| it.debounced().job.max_delay = Some(60_000), LATEST_WINS),
     ("NewItem.replace SetQueue.max_attempts", |it| it.debounced().queue.max_attempts = Some(1), LATEST_WINS),
     ("NewItem.replace Policy.dead_queue", |it| it.debounced().has_dead_queue = true, LATEST_WINS),
     ("NewItem.replace Policy.keep_keys", |it| it.debounced().queue.keep_keys = Some(300), LATEST_WINS),
@@ -187,9 +188,11 @@ pub(super) const APART: &[&str] = &[
     "Save.lease Save.version Commit.request Batch.queue Batch.topic Batch.items",
     // These change no job.
     "SetQueue.must_exist SetQueue.must_be_new SetQueue.annotations SetQueue.remove_annotations SetQueue.remove_undoes",
-    "Receive.wait Receive.as_text Receive.must_exist Commit.must_exist DeleteSchedule Unsubscribe AddTracebacks",
+    "Receive.wait Receive.as_text Receive.must_exist Commit.must_exist DeleteSchedule Unsubscribe AddTracebacks ReadArchive",
     // The first two only lead to the ending `not-begun`, and the last only admits more.
     "Receive.try_id Receive.unanswered Commit.exceed_limits",
     // The called replica turns these into other calls.
-    "Declare SetQueue.override_declared",
+    "Declare SetQueue.override_declared ChangeJobs Release.misfit",
+    // The first sends jobs as a push does, and the second only changes the verdict on a retry: see the tests of saves.
+    "Save.detached Save.recovers",
 ];
