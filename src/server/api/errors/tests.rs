@@ -514,6 +514,7 @@ fn the_page_of_errors_lists_them_all() {
         ("QUEUE_AT_LIMIT", "queue"),
         ("QUEUE_AT_LIMIT", "topic"),
         ("QUEUE_AT_LIMIT", "prefix"),
+        ("QUEUE_AT_LIMIT", "fits"),
         ("QUEUES_FULL", "queue"),
         ("QUEUES_FULL", "prefix"),
         ("SCHEDULES_FULL", "queue"),
