@@ -12,13 +12,11 @@ impl Client {
     ) -> Result<ChangeJobsResponse, CallError> {
         // With a token, each call can be repeated at another replica.
         if request.page_token.is_empty() && !request.dry_run {
-            request.page_token = self
-                .read(ChangeJobsRequest { dry_run: true, ..request.clone() })
-                .await?
-                .start_token;
+            let dry = ChangeJobsRequest { dry_run: true, ..request.clone() };
+            request.page_token = self.call(dry).await.typed(Some)?.answer.start_token;
         }
         loop {
-            let mut page = self.read(request.clone()).await?;
+            let mut page = self.call(request.clone()).await.typed(Some)?.answer;
             so_far(&page);
             request.page_token = std::mem::take(&mut page.next_page_token);
             if request.page_token.is_empty() {

@@ -5,14 +5,11 @@ use std::future::pending;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{self, Arc, PoisonError};
 
-use serde_json::json;
 use tokio::sync::{Mutex, MutexGuard, Notify};
 
-use super::entry::{Call, Entry};
+use super::entry::Call;
 use super::log::Log;
-use super::turn::Turn;
 use crate::client::worker::attempt::Attempt;
-use crate::client::worker::finish::Ending;
 use crate::client::worker::saver::{Saver, Stop, Wait};
 use crate::client::{Commit, Job, Release, StepFailed, Worker};
 use crate::net::proto::SaveRequest;
@@ -20,7 +17,7 @@ use crate::net::proto::SaveRequest;
 pub(super) struct Run {
     pub(super) saver: Arc<Saver>,
     /// Locked during a call.
-    log: Mutex<Log>,
+    pub(super) log: Mutex<Log>,
     pub(super) attempt: Arc<Attempt>,
     /// Tells that the function must be dropped.
     pub(super) leaves: Notify,
@@ -54,7 +51,7 @@ pub(super) struct Notes {
     pub(super) end: Option<End>,
     pub(super) latest: Latest,
     pub(super) follow_ups: Commit,
-    names: HashSet<String>,
+    pub(super) names: HashSet<String>,
     /// How often `added` was called with each name.
     pub(super) added: HashMap<String, u64>,
 }
@@ -83,35 +80,6 @@ impl Run {
             None | Some(End::Stop(Stop::Release(Release { dead: true, .. }))) => outcome,
             Some(_) => pending().await,
         }
-    }
-
-    pub(super) fn begin(&self, kind: &str, name: &str) -> Result<Turn<'_>, Release> {
-        let (mut log, call) = (self.log(kind)?, Call::new(kind, name));
-        // A step that has failed can be called again.
-        let repeats = |error: &Release| {
-            kind == "step" && error.step_failed().is_some_and(|it| it.name == name)
-        };
-        let is_repeat = match &self.notes().latest {
-            Latest::Recovered(error) if repeats(error) => return Err(error.clone()),
-            Latest::Failed(error, _) => repeats(error),
-            _ => false,
-        };
-        if !is_repeat {
-            self.follow(true)?;
-            if kind != "join" && !call.is_wait() && !self.notes().names.insert(name.to_owned()) {
-                let why =
-                    format!("the name of {call} is used twice: in a loop, add the index to it");
-                return Err(self.die(why));
-            }
-        }
-        self.notes().latest = Latest::Open(call.clone());
-        let kept = log.store.kept.get(&call).cloned();
-        let is_kept = kept.is_some();
-        let entry = match kept {
-            Some(value) => Entry::new(kind, name, value),
-            None => log.seek(&call).map_err(|why| self.differ(why))?,
-        };
-        Ok(Turn { run: self, log, entry, is_kept })
     }
 
     /// Succeeds if another call, or else the return, can follow the latest call.
@@ -205,30 +173,6 @@ impl Run {
             );
             self.notes().end = Some(End::Stop(Release::failed(why).dead().into()));
         }
-    }
-
-    /// What becomes of a job whose function has been dropped, or has ended with this error.
-    pub(super) async fn judge(&self, error: Release) -> Result<Ending, Stop> {
-        let end = self.notes().end.clone();
-        let stop = match end.unwrap_or_else(|| End::Stop(error.into())) {
-            End::Wait(wait) => return Ok(Ending::Waits(wait, self.saver.clone())),
-            End::Stop(stop) => stop,
-            End::Recovers(StepFailed { name, message }) => {
-                let value = json!({ "class": "StepFailed", "message": message });
-                let (log, entry) = (self.log.lock().await, Entry::new("failed", &name, value));
-                self.notes().end = None;
-                let mut turn = Turn { run: self, log, entry, is_kept: false };
-                drop(turn.finish_step(SaveRequest { recovers: true, ..Default::default() }).await);
-                match self.notes().end.clone() {
-                    Some(End::Stop(stop)) => stop,
-                    _ => Release::not_begun().into(),
-                }
-            }
-        };
-        if !self.notes().follow_ups.is_empty() {
-            self.attempt.has_discarded.store(true, Ordering::Relaxed);
-        }
-        Err(stop)
     }
 
     pub(super) fn notes(&self) -> sync::MutexGuard<'_, Notes> {

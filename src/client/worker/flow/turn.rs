@@ -5,14 +5,15 @@ use std::time::{Duration, SystemTime};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::sync::MutexGuard;
 
-use super::entry::{Entry, is_shallow};
+use super::entry::{Call, Entry, is_shallow};
 use super::log::Log;
-use super::run::{Latest, Run};
+use super::run::{End, Latest, Run};
+use crate::client::worker::finish::Ending;
 use crate::client::worker::saver::Stop;
-use crate::client::{Release, Results};
+use crate::client::{Release, Results, StepFailed};
 use crate::model::operation::work::limits::MAX_BODY;
 use crate::net::proto::SaveRequest;
 
@@ -25,6 +26,62 @@ pub(super) struct Turn<'a> {
     pub(super) entry: Entry,
     /// Whether the entry is that of a step which was taken back. It then has no place in the log.
     pub(super) is_kept: bool,
+}
+
+/// Where turns begin.
+impl Run {
+    pub(super) fn begin(&self, kind: &str, name: &str) -> Result<Turn<'_>, Release> {
+        let (mut log, call) = (self.log(kind)?, Call::new(kind, name));
+        // A step that has failed can be called again.
+        let repeats = |error: &Release| {
+            kind == "step" && error.step_failed().is_some_and(|it| it.name == name)
+        };
+        let is_repeat = match &self.notes().latest {
+            Latest::Recovered(error) if repeats(error) => return Err(error.clone()),
+            Latest::Failed(error, _) => repeats(error),
+            _ => false,
+        };
+        if !is_repeat {
+            self.follow(true)?;
+            if kind != "join" && !call.is_wait() && !self.notes().names.insert(name.to_owned()) {
+                let why =
+                    format!("the name of {call} is used twice: in a loop, add the index to it");
+                return Err(self.die(why));
+            }
+        }
+        self.notes().latest = Latest::Open(call.clone());
+        let kept = log.store.kept.get(&call).cloned();
+        let is_kept = kept.is_some();
+        let entry = match kept {
+            Some(value) => Entry::new(kind, name, value),
+            None => log.seek(&call).map_err(|why| self.differ(why))?,
+        };
+        Ok(Turn { run: self, log, entry, is_kept })
+    }
+
+    /// What becomes of a job whose function has been dropped, or has ended with this error.
+    pub(super) async fn judge(&self, error: Release) -> Result<Ending, Stop> {
+        let end = self.notes().end.clone();
+        let stop = match end.unwrap_or_else(|| End::Stop(error.into())) {
+            End::Wait(wait) => return Ok(Ending::Waits(wait, self.saver.clone())),
+            End::Stop(stop) => stop,
+            End::Recovers(StepFailed { name, message }) => {
+                let value = json!({ "class": "StepFailed", "message": message });
+                let (log, entry) = (self.log.lock().await, Entry::new("failed", &name, value));
+                self.notes().end = None;
+                let mut turn = Turn { run: self, log, entry, is_kept: false };
+                drop(turn.finish_step(SaveRequest { recovers: true, ..Default::default() }).await);
+                match self.notes().end.clone() {
+                    Some(End::Stop(stop)) => stop,
+                    _ => Release::not_begun().into(),
+                }
+            }
+        };
+        if !self.notes().follow_ups.is_empty() {
+            self.attempt.has_discarded.store(true, Ordering::Relaxed);
+        }
+        Err(stop)
+    }
 }
 
 impl Turn<'_> {
