@@ -118,7 +118,8 @@ def test_a_signal_without_a_job_is_dead_and_a_cancel_is_done(
     assert "no job of t has the key k" in rows[1][1] and "JOB_DEAD" in rows[2][1]
     postgres.sql("UPDATE ftqueue_outbox SET dead = FALSE")
     drain(kind, postgres)
-    assert (jobs(client)[2], len(left(postgres))) == ((False, [1, 2]), 1)
+    # No row has got an id, so each reaches the job that has the key now.
+    assert (jobs(client)[2], left(postgres)) == ((False, [1, 2, 3]), [])
 
 
 @each_relay

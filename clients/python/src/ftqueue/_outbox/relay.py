@@ -179,7 +179,9 @@ class Relay:
             is_full = error.reason == "SIGNALS_FULL" and row.refusals >= control.MAX_REFUSALS
             if isinstance(error, NotFound) and fields["call"] == "cancel":
                 self._table.delete(row.batch)
-            elif isinstance(error, NotFound) or error.reason in ("JOB_DEAD", "KEY_AMBIGUOUS") or is_full:
+            elif isinstance(error, NotFound):
+                self._set_dead([row], f"no job of {fields['key_scope']} has the key {fields['key']}")
+            elif error.reason in ("JOB_DEAD", "KEY_AMBIGUOUS") or is_full:
                 self._set_dead([row], str(error))
             else:
                 self._failed([row], pace, error)
