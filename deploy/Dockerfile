@@ -9,13 +9,14 @@
 #   COPY . .
 #   RUN cp "$(deploy/build-binary.sh)" / && mkdir /data && python3 deploy/release/notices.py /ftqueue > /NOTICES
 #
-# add --from=build and a slash before each source to the two COPY lines below, and build with the project's
+# add --from=build and a slash before each source to the COPY lines below, and build with the project's
 # folder as the context: docker build --file deploy/Dockerfile .
 FROM scratch
 
 COPY ftqueue NOTICES /
 # A new named volume gets its owner from here; there is no shell to change it later.
 COPY --chown=65532:65532 data /data
+COPY --chown=65532:65532 data /cluster
 
 # A number, since there is no /etc/passwd to look a name up in.
 USER 65532:65532

@@ -1,4 +1,4 @@
-# Adds TLS, callers and a cluster key to docker-compose.yml: see docs/operations/docker.md. From the project's folder:
+# Adds TLS and callers to docker-compose.yml: see docs/operations/docker.md. From the project's folder:
 #
 #   echo COMPOSE_FILE=deploy/docker-compose.yml:deploy/docker-compose.secure.yml >> cluster.env
 #   compose() { docker compose --env-file cluster.env "$@"; }
@@ -25,8 +25,7 @@ x-secured: &secured
     FTQUEUE_TLS_KEY: /certs/replica.key
     FTQUEUE_CALLERS: /certs/callers.toml
     FTQUEUE_CLUSTER_KEY_FILE: /certs/cluster.key
-    # The file replaces it.
-    FTQUEUE_CLUSTER_KEY: ""
+    FTQUEUE_TRUSTED_NETWORK: "false"
     # It is read only with docker-compose.sqs.yml.
     FTQUEUE_SQS_KEY_FILE: /certs/sqs.key
     # A setting without a value here is passed on if it is set.

@@ -17,7 +17,7 @@
 #   FTQUEUE_HTTP_PORT_0 … _4       the ports for the page on this machine: 7081 and so on
 #   FTQUEUE_METRICS_PORT_0 … _4    the ports for metrics on this machine; without them the engine chooses free ones:
 #                                  docker compose --env-file cluster.env port replica-0 7200
-#   FTQUEUE_CLUSTER_KEY            the cluster's key (openssl rand -hex 32); without one anybody can forge datagrams
+#   FTQUEUE_CLUSTER_KEY            the cluster's key (openssl rand -hex 32); without it, the first `up` makes one
 #   FTQUEUE_MEMORY                 the memory of each replica; 512MiB hold a backlog of about 1.5 million jobs
 #   the others below               `ftqueue serve --help` says what they mean
 #
@@ -32,7 +32,7 @@
 # With `docker-compose` 1 and newer engines run `down` before an `up` with a new image or other settings: that tool is known
 # to fail half-way, and to leave the replicas stopped.
 
-x-replica: &replica
+x-image: &image
   image: ${FTQUEUE_IMAGE:-ftqueue}
   # Only where there is no such image: this says how to build it.
   build:
@@ -40,6 +40,11 @@ x-replica: &replica
     dockerfile: not-built.Dockerfile
     args:
       IMAGE: ${FTQUEUE_IMAGE:-}
+
+x-replica: &replica
+  <<: *image
+  depends_on:
+    init: {condition: service_completed_successfully}
   restart: unless-stopped
   # With FTQUEUE_DURABILITY=async a stop waits until the disk has everything. Without that, the disk counts as lost.
   stop_grace_period: 10m
@@ -47,6 +52,9 @@ x-replica: &replica
     # The list of the first start. Afterwards the replicas remember their list.
     FTQUEUE_CLUSTER: 0=ring-0:7100,1=ring-1:7100,2=ring-2:7100
     FTQUEUE_CLUSTER_NAME: ${FTQUEUE_CLUSTER_NAME:-ftqueue}
+    FTQUEUE_CLUSTER_KEY_FILE: /cluster/cluster.key
+    # The ports are published on loopback only. Any container on the network `default` can do everything.
+    FTQUEUE_TRUSTED_NETWORK: "true"
     # The replicas share one machine. By default, each would plan with half of its memory.
     FTQUEUE_MEMORY: ${FTQUEUE_MEMORY:-512MiB}
     FTQUEUE_METRICS: ${FTQUEUE_METRICS-0.0.0.0:7200}
@@ -54,11 +62,9 @@ x-replica: &replica
     FTQUEUE_HTTP_HOST: ${FTQUEUE_HTTP_HOST:-replica-0,replica-1,replica-2,replica-3,replica-4}
     # A setting without a value here is passed on if it is set.
     FTQUEUE_API_THREADS:
-    FTQUEUE_CLUSTER_KEY:
     FTQUEUE_DISK_QUOTA:
     FTQUEUE_DURABILITY:
     FTQUEUE_HOLD_UPGRADE:
-    FTQUEUE_JOIN:
     FTQUEUE_JOURNAL_BODIES:
     FTQUEUE_JOURNAL_KEEP:
     FTQUEUE_JOURNAL_SIZE:
@@ -76,14 +82,23 @@ x-replica: &replica
 x-joining: &joining
   <<: *environment
   FTQUEUE_CLUSTER: 0=ring-0:7100,1=ring-1:7100,2=ring-2:7100,3=ring-3:7100,4=ring-4:7100
-  FTQUEUE_JOIN: "true"
 
 services:
+  # Makes the cluster and its key. The key's volume remembers that, so replicas whose volumes are missing later wait.
+  init:
+    <<: *image
+    command: [init, --key-file, /cluster/cluster.key]
+    environment:
+      FTQUEUE_CLUSTER_KEY:
+    volumes: ["data-0:/data", "cluster:/cluster"]
+    network_mode: none
+    healthcheck: {disable: true}
+
   replica-0:
     <<: *replica
     command: [serve, --id, "0"]
     environment: {<<: *environment, FTQUEUE_ADVERTISE: "replica-0:7000"}
-    volumes: ["data-0:/data"]
+    volumes: ["data-0:/data", "cluster:/cluster:ro"]
     networks:
       default:
       ring: {aliases: [ring-0]}
@@ -96,7 +111,7 @@ services:
     <<: *replica
     command: [serve, --id, "1"]
     environment: {<<: *environment, FTQUEUE_ADVERTISE: "replica-1:7000"}
-    volumes: ["data-1:/data"]
+    volumes: ["data-1:/data", "cluster:/cluster:ro"]
     networks:
       default:
       ring: {aliases: [ring-1]}
@@ -109,7 +124,7 @@ services:
     <<: *replica
     command: [serve, --id, "2"]
     environment: {<<: *environment, FTQUEUE_ADVERTISE: "replica-2:7000"}
-    volumes: ["data-2:/data"]
+    volumes: ["data-2:/data", "cluster:/cluster:ro"]
     networks:
       default:
       ring: {aliases: [ring-2]}
@@ -123,7 +138,7 @@ services:
     profiles: [five]
     command: [serve, --id, "3"]
     environment: {<<: *joining, FTQUEUE_ADVERTISE: "replica-3:7000"}
-    volumes: ["data-3:/data"]
+    volumes: ["data-3:/data", "cluster:/cluster:ro"]
     networks:
       default:
       ring: {aliases: [ring-3]}
@@ -137,7 +152,7 @@ services:
     profiles: [five]
     command: [serve, --id, "4"]
     environment: {<<: *joining, FTQUEUE_ADVERTISE: "replica-4:7000"}
-    volumes: ["data-4:/data"]
+    volumes: ["data-4:/data", "cluster:/cluster:ro"]
     networks:
       default:
       ring: {aliases: [ring-4]}
@@ -152,6 +167,7 @@ networks:
   ring:
 
 volumes:
+  cluster:
   data-0:
   data-1:
   data-2:

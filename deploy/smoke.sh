@@ -11,9 +11,7 @@ set -euo pipefail
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 export FTQUEUE_IMAGE=ftqueue-smoke:$$
-# A key of this run's own.
-FTQUEUE_CLUSTER_KEY=$(od -An -N32 -tx1 /dev/urandom | tr -d ' \n')
-export FTQUEUE_CLUSTER_KEY
+unset FTQUEUE_CLUSTER_KEY
 # Port 0: the engine chooses.
 export FTQUEUE_PORT_0=0 FTQUEUE_PORT_1=0 FTQUEUE_PORT_2=0 FTQUEUE_PORT_3=0 FTQUEUE_PORT_4=0
 export FTQUEUE_HTTP_PORT_0=0 FTQUEUE_HTTP_PORT_1=0 FTQUEUE_HTTP_PORT_2=0 FTQUEUE_HTTP_PORT_3=0 FTQUEUE_HTTP_PORT_4=0
@@ -60,6 +58,7 @@ main() {
     start_second_cluster
     start_second_cluster_on_the_ring
     grow_and_shrink
+    start_without_volumes
     project=$secured start_secured_cluster
     project=$secured restore_on_a_new_machine
 
@@ -122,7 +121,7 @@ restore_on_a_new_machine() {
     docker cp - "$(compose ps -a -q certs)":/ <"$files/certs.tar"
     for id in 0 1 2; do
         check "restored: replica $id" compose run --rm -T -v "$files/secured.backup:/backup:ro" "replica-$id" \
-            restore /backup --id "$id" --data /data --cluster-name after-monday --paused
+            restore /backup --id "$id" --data /data --cluster-name after-monday
     done
     FTQUEUE_CLUSTER_NAME=after-monday compose up -d
     wait_until_healthy
@@ -146,8 +145,7 @@ look_at_containers() {
         done
         check "replica $id does not run as root" \
             test "$(docker inspect -f '{{.Config.User}}' "$(container "$id")")" = 65532:65532
-        check "replica $id has the key that the caller set" \
-            grep -q "FTQUEUE_CLUSTER_KEY=$FTQUEUE_CLUSTER_KEY" <(docker inspect "$(container "$id")")
+        check "replica $id has a key" grep -qE '"cluster_keys":\["[0-9a-f]{8}"\]' <(call "$id" status --json)
         check "replica $id was not restarted" \
             test "$(docker inspect -f '{{.RestartCount}}' "$(container "$id")")" = 0
     done
@@ -242,6 +240,17 @@ grow_and_shrink() {
     compose --profile five rm --stop --force replica-3 replica-4
     docker volume rm "${project}_data-3" "${project}_data-4" >/dev/null
     first_is_whole "$queue"
+}
+
+# Only the first `up` makes a cluster.
+start_without_volumes() {
+    compose down --timeout 5
+    docker volume rm "${project}"_data-{0,1,2} >/dev/null
+    compose up -d
+    check "without volumes, a call is refused with the cause" grep -q 'check its mount' <(call_of 0 id 8 --timeout 5s 2>&1)
+    compose exec -T replica-1 /ftqueue init
+    wait_until_healthy
+    check "after init, the cluster is new" test "$(call_of 2 id 8)" = -1
 }
 
 set_list() {

@@ -36,6 +36,8 @@ impl<'a> Cluster<'a> {
         let first_port = NEXT_PORT.fetch_add(NODES as u16, Ordering::Relaxed);
         let (replicas, files) = (Default::default(), tempfile::tempdir()?);
         let mut cluster = Self { replicas, files, options, program, network, first_port };
+        // An earlier release lacks the command, and does not need it.
+        network.command(0, program).args(["init", "--data"]).arg(cluster.data(0)).output()?;
         cluster.restart_on(network).await?;
         Ok(cluster)
     }
@@ -64,6 +66,7 @@ impl<'a> Cluster<'a> {
         let mut serve = self.network.command(id, self.program);
         serve.args(["serve", "--id", &id.to_string(), "--cluster", &all.join(",")]);
         serve.args(["--listen", &self.address(id), "--data"]).arg(self.data(id));
+        serve.env("FTQUEUE_CLUSTER_KEY", "7".repeat(64)).env("FTQUEUE_TRUSTED_NETWORK", "true");
         // A namespace cannot have its own net.core.rmem_max. Versions without this setting ignore it.
         serve.env("FTQUEUE_RECEIVE_BUFFER", self.options.receive_buffer.to_string());
         let log = self.options.log.clone().unwrap_or_else(|| self.data(id).with_extension("log"));

@@ -7,7 +7,6 @@ package ftqueue
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"maps"
 	"regexp"
 	"slices"
@@ -37,10 +36,6 @@ func NewClient(config Config) (*Client, error) {
 		tokens := &tokenSource{}
 		if err := c.config.complete(tokens); err != nil {
 			return nil, fmt.Errorf("ftqueue: %w", err)
-		}
-		// It is no error, because a mesh or a tunnel can encrypt.
-		if endpoint := c.config.exposesToken(); endpoint != "" {
-			slog.Warn("ftqueue: the token travels unencrypted: set TLSCA or FTQUEUE_TLS_CA", "endpoint", endpoint)
 		}
 		session := newSession(&c.config, tokens)
 		c.API.Caller, c.close = session, session.close

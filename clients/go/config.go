@@ -74,8 +74,11 @@ var (
 	tokenPattern    = regexp.MustCompile(`^ftq_[!-~]+$`)
 )
 
-// exposesToken returns an endpoint on another machine that would get the token unencrypted, if there is one.
+// exposesToken returns an endpoint on another machine that would get the token unencrypted, unless the network is trusted.
 func (c *Config) exposesToken() string {
+	if slices.Contains([]string{"1", "true", "yes", "on"}, strings.ToLower(os.Getenv("FTQUEUE_TRUSTED_NETWORK"))) {
+		return ""
+	}
 	for _, endpoint := range c.Endpoints {
 		host, _, _ := net.SplitHostPort(endpoint)
 		if c.TLSCA == "" && c.Token+c.TokenFile != "" && !strings.EqualFold(host, "localhost") && !net.ParseIP(host).IsLoopback() {
@@ -107,6 +110,9 @@ func (c *Config) complete(tokens *tokenSource) error {
 	case c.TLSCA == "" && c.TLSName+c.TLSCert != "":
 		// TLS was meant, so nothing must be sent without it.
 		return errors.New("TLSName and TLSCert need TLSCA")
+	case c.exposesToken() != "":
+		return fmt.Errorf("the token would travel unencrypted to %s: set TLSCA or FTQUEUE_TLS_CA. "+
+			"If the network is trusted, set FTQUEUE_TRUSTED_NETWORK=true instead", c.exposesToken())
 	case (c.TLSCert == "") != (c.TLSKey == ""):
 		return errors.New("TLSCert and TLSKey need each other")
 	case c.Token != "" && c.TokenFile != "":

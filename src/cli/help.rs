@@ -11,7 +11,7 @@ const GROUPS: [(&str, &str); 10] = [
         "Manage queues",
         "queues tasks workers peek events timeline search key set pause resume retry cancel move purge delete",
     ),
-    ("Run a cluster", "cluster serve status usage quota health replicas"),
+    ("Run a cluster", "cluster serve init status usage quota health replicas"),
     (
         "Back up and recover",
         "backup restore export import inspect check-bodies check-replicas recover",

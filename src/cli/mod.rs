@@ -36,7 +36,7 @@ use call::{Call, CallArguments};
 use exit::{EXIT_CODES, Exit};
 use flags::settings;
 use flags::unknown_variables::unknown_variables;
-use offline::{check_history, inspect, recover, restore};
+use offline::{check_history, init, inspect, recover, restore};
 use queues::QueuesCommand;
 use stop::signals;
 
@@ -77,6 +77,9 @@ environment variables. An empty variable counts as not set.
 enum Command {
     /// Run one replica
     Serve(Box<serve::ServeArguments>),
+
+    /// Make a new cluster of replicas whose data directories are empty
+    Init(init::InitArguments),
 
     /// Run a whole cluster on this machine, until Ctrl-C
     Cluster(cluster::ClusterArguments),
@@ -186,6 +189,7 @@ pub fn run() -> ExitCode {
     }
     let result = match command {
         Command::Serve(arguments) => Ok(serve::run(*arguments, &unknown)),
+        Command::Init(arguments) => init::run(&arguments),
         Command::TestServer(arguments) => serve::test_server::run(&arguments),
         Command::Cluster(arguments) => block_on(Box::pin(cluster::run(arguments))),
         Command::Queues(command) => block_on(Box::pin(queues::run(command))),

@@ -1,11 +1,13 @@
 //! Whom a client trusts, and how it says who it is. The files are read again for each connection.
 
+use std::env;
 use std::fmt;
 use std::mem;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use hyper::header::HeaderValue;
+use tokio::net::TcpStream;
 
 use crate::model::text::without_bom;
 use crate::net::tls::Connector;
@@ -142,6 +144,17 @@ impl Contents {
     pub(super) fn connector(&self) -> Result<Option<Connector>, String> {
         self.ca.as_ref().map(|ca| Connector::parse(ca, self.own.as_ref())).transpose()
     }
+}
+
+/// Why a token was not sent.
+pub(super) const PLAIN_TOKEN: &str = "the token would travel unencrypted to another machine: set a CA for TLS, such as by \
+FTQUEUE_TLS_CA. If the network is trusted, set FTQUEUE_TRUSTED_NETWORK=true instead";
+
+/// Whether a token can go over this connection without TLS.
+pub(super) fn can_carry_token(stream: &TcpStream) -> bool {
+    let is_true = |it: String| ["1", "true", "yes", "on"].contains(&&*it.trim().to_lowercase());
+    stream.peer_addr().is_ok_and(|it| it.ip().to_canonical().is_loopback())
+        || env::var("FTQUEUE_TRUSTED_NETWORK").is_ok_and(is_true)
 }
 
 fn bearer(file: &File) -> Result<HeaderValue, String> {

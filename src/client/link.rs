@@ -26,7 +26,7 @@ use tonic::client::Grpc;
 use tower::Service;
 
 use super::codec::Encoded;
-use super::credentials::{Contents, Credentials};
+use super::credentials::{Contents, Credentials, PLAIN_TOKEN, can_carry_token};
 use super::endpoint::Endpoint;
 use super::failure::{Failure, deepest};
 use super::foreign::NotGrpc;
@@ -115,6 +115,9 @@ impl Link {
             let credentials = credentials.read().await.map_err(Failure::misconfigured)?;
             let (scheme, stream) = match credentials.connector().map_err(Failure::misconfigured)? {
                 Some(tls) => ("https", tls.connect(name, stream).await),
+                None if credentials.token.is_some() && !can_carry_token(&stream) => {
+                    return Err(Failure::misconfigured(PLAIN_TOKEN.to_owned()));
+                }
                 None => ("http", Ok(Stream::Plain(stream))),
             };
             let (requests, connection) = http2::Builder::new(TokioExecutor::new())

@@ -65,7 +65,8 @@ impl ClientOptions {
         self
     }
 
-    /// The file with the caller's token. Without [`Self::tls_ca`], the token is sent unencrypted.
+    /// The file with the caller's token. Another machine gets it only with [`Self::tls_ca`], or with
+    /// `FTQUEUE_TRUSTED_NETWORK=true` in the environment.
     #[must_use]
     pub fn token_file(mut self, file: impl Into<PathBuf>) -> Self {
         self.credentials.token = Some(Source::file(file.into()));

@@ -43,9 +43,11 @@ pub struct Config {
     /// The replicas on the command line. They form the cluster at its first start; later they only say where to look for the
     /// others. Addresses are empty if they were not given.
     pub list: List,
-    /// Whether it joins a cluster that exists: an empty disk then counts as lost, never as new.
-    pub joins: bool,
-    /// Whether it takes part only once all other voters have checked its disk, which may be an old copy.
+    /// Whether it makes a new cluster if the disks of all replicas are new. Otherwise a new disk waits to be contacted.
+    pub inits: bool,
+    /// How long it waits after a start for the members of its last view, unless a witness vouches for it.
+    pub start_wait: Duration,
+    /// Whether that wait is for all voters, and has no end.
     pub waits_for_all: bool,
     /// The address at which it serves clients, as advertised to the others: 1 to 255 bytes.
     pub endpoint: Option<String>,
@@ -139,7 +141,8 @@ impl Config {
             id,
             replicas,
             list,
-            joins: false,
+            inits: true,
+            start_wait: Duration::from_secs(30),
             waits_for_all: false,
             endpoint: None,
             max_datagram: 1_400,

@@ -146,7 +146,9 @@ pub enum PlantedBug {
     FenceNotSynced,
     /// A replica whose disk is an old copy ignores what the others know about it.
     TrustOldCopy,
-    /// It ignores that only once its wait for the others is over.
+    /// After a start, a replica does not wait for the members of its last view.
+    HastyStart,
+    /// A replica ignores what the others know about its disk once its wait for them is over.
     IgnoreLateWarning,
     /// A replica with a new disk takes part at once, even if others know that the cluster was started with another disk.
     TrustEmptyDisk,
@@ -289,7 +291,7 @@ pub enum PlantedBug {
 impl PlantedBug {
     /// The bugs that the simulator finds: all but [`Self::ReuseLeases`], [`Self::MixEntriesOfViews`] and
     /// [`Self::HandOutExpired`], which unit tests find.
-    pub const ALL: [Self; 125] = [
+    pub const ALL: [Self; 126] = [
         Self::NumberOutOfTurn,
         Self::NoUndeliveredWindow,
         Self::NoUnstableWindow,
@@ -357,6 +359,7 @@ impl PlantedBug {
         Self::LostDiskTakesPart,
         Self::FenceNotSynced,
         Self::TrustOldCopy,
+        Self::HastyStart,
         Self::IgnoreLateWarning,
         Self::TrustEmptyDisk,
         Self::RewriteDeliveredOnly,

@@ -417,6 +417,13 @@ impl ViewNumber {
         (Self::FIRST_RESTORED_ROUND..3 * Self::FIRST_RESTORED_ROUND).contains(&self.round)
     }
 
+    /// Whether this view is of a cluster that was restored from another backup than the one that `beginning` stands for.
+    pub(crate) fn is_of_other_backup(self, beginning: Self) -> bool {
+        // A cluster's views count on from its beginning, and two random beginnings are hardly ever this near.
+        self.is_of_restored_cluster()
+            && !(0..1 << 16).contains(&self.round.wrapping_sub(beginning.round))
+    }
+
     /// How many rounds above this view show an accepted loss, in a state of this level.
     pub(crate) fn gap_of_loss(self, level: Level) -> u64 {
         let follows_clock = self.round >= 3 * Self::FIRST_RESTORED_ROUND;

@@ -38,7 +38,7 @@
 //! heal MS                      all passes again
 //! spare COUNT                  so many more machines, which can join. rX then names a machine, whatever its id
 //! list MS rX PLACES            it is asked for this list: "0 1 2=3" has machines 0, 1 and 3, the last one as replica 2
-//! join MS rX PLACES            a new machine is started with this list and --join
+//! join MS rX PLACES            a new machine is started with this list and an empty disk
 //! in-force MS PLACES           by then this list must be in force
 //! ended MS rX                  by then its process must have ended
 //! roll-back MS rX              it starts with the previous release

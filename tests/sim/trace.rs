@@ -24,6 +24,7 @@ pub(crate) fn kind(chunk: &Chunk) -> &'static str {
         Chunk::Known { .. } => "KNOWN",
         Chunk::NewDisks { .. } => "NEWDISKS",
         Chunk::Formatted { .. } => "FORMATTED",
+        Chunk::Vouch { .. } => "VOUCH",
         Chunk::Recover => "RECOVER",
         Chunk::Recovery { .. } => "RECOVERY",
         Chunk::Announce(_) => "ANNOUNCE",
@@ -74,6 +75,7 @@ pub(crate) fn describe(chunk: &Chunk) -> String {
         Chunk::Heartbeat { .. }
         | Chunk::Slowness { .. }
         | Chunk::Capacity(_)
+        | Chunk::Vouch { .. }
         | Chunk::Recover
         | Chunk::Attained(_)
         | Chunk::Endpoint(_) => String::new(),

@@ -43,12 +43,12 @@ impl Pool {
         Vec::from_iter(replicas.map(|replica| replica.grpc.to_string())).join(",")
     }
 
-    /// Starts machines with this list.
+    /// Starts machines with this list. Unless they join, `ftqueue init` comes first.
     pub(crate) fn start(&mut self, machines: &[usize], list: &[usize], joins: bool) {
-        let join = [("FTQUEUE_JOIN", if joins { "true" } else { "false" })];
         for &machine in machines {
             self.cluster.replicas[machine].members = self.list(list);
-            self.cluster.replicas[machine].start_with(&[&self.settings[..], &join].concat());
+            self.cluster.replicas[machine].inits = !joins;
+            self.cluster.replicas[machine].start_with(&self.settings);
         }
     }
 

@@ -350,16 +350,14 @@ def test_a_client_that_knows_one_of_several_replicas(cluster, caplog):
         client.list_queues()
 
 
-def test_a_token_without_tls(caplog):
+def test_a_token_without_tls_stays_on_this_machine(monkeypatch):
     """None of these clients connects."""
     ftqueue.Client("127.0.0.1:7001,[::1]:7001,localhost:7001", token="ftq_a", tls_ca=None)
     ftqueue.Client("q0.invalid:7001", token="ftq_a", tls_ca="ca.pem")
-    assert not caplog.messages
-    for _ in range(2):
+    with pytest.raises(ValueError, match=r"would travel unencrypted to q0\.invalid:7001"):
         ftqueue.App("q0.invalid:7001", token="ftq_a", tls_ca=None)
-    assert caplog.messages == [
-        "the token travels unencrypted to q0.invalid:7001: set tls_ca or FTQUEUE_TLS_CA to use TLS"
-    ]
+    monkeypatch.setenv("FTQUEUE_TRUSTED_NETWORK", "true")
+    ftqueue.App("q0.invalid:7001", token="ftq_a", tls_ca=None)
 
 
 def test_a_debounce_behind_a_job_without_replace(fake, app, caplog):

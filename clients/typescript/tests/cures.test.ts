@@ -159,14 +159,14 @@ onBoth("a parent whose child was removed names the retry from the start", async 
   assert.match((await parent.status(id)).error, /1 removed.*retry from the start/);
 });
 
-test("a token without TLS warns, unless it stays on this machine", async ({ mock }) => {
-  const warn = mock.method(process, "emitWarning", () => {});
-  const calls = () => warn.mock.calls.map((call) => call.arguments[0]);
+test("a token without TLS stays on this machine, unless the network is trusted", (context) => {
   // An app connects only at its first call.
   new App({ endpoints: "localhost:1,127.0.0.2:1,[::1]:1", token: "ftq_a" });
   new App({ endpoints: "queue.invalid:1", token: "ftq_a", tlsCa: "ca.pem" });
   new App({ endpoints: "queue.invalid:1" });
-  assert.deepEqual(calls(), []);
-  new App({ endpoints: "queue.invalid:1", token: "ftq_a" });
-  assert.match(calls().join(), /to queue.invalid:1 unencrypted: set tlsCa/);
+  const exposed = () => new App({ endpoints: "queue.invalid:1", token: "ftq_a" });
+  assert.throws(exposed, /unencrypted to queue.invalid:1: set tlsCa/);
+  context.after(() => delete process.env.FTQUEUE_TRUSTED_NETWORK);
+  process.env.FTQUEUE_TRUSTED_NETWORK = "true";
+  exposed();
 });

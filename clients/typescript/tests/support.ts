@@ -102,6 +102,7 @@ export async function startCluster(size: number, { secure = false, backup = "", 
       execFileSync(BINARY, ["restore", backup, `--id=${id}`, `--data=${folder}/${id}`, "--cluster-name=restored"], {
         stdio: "pipe",
       });
+    else if (id === 0) execFileSync(BINARY, ["init", `--data=${folder}/0`], { stdio: "pipe" });
     const words = ["serve", `--id=${id}`, `--listen=${endpoint}`, `--data=${folder}/${id}`, ...flags];
     return owned(spawn(BINARY, words, { env: { ...process.env, ...env }, stdio: ["pipe", "ignore", "ignore"] }));
   });

@@ -13,8 +13,6 @@ imagePullSecrets: []
 
 # How many pods run: 1, 3, 5, 7 or 9. After the first start, also run `ftqueue replicas set`.
 replicas: 3
-# Leave it false for the first start. Set it to true when you first change `replicas`, and keep it so.
-join: false
 # Set it together with a new image, so that you can still roll back. Set it to false to finish the upgrade.
 holdUpgrade: false
 # How long a pod that must stop waits while the cluster needs it for a majority. It then stops anyway. 0 turns the wait off.
@@ -24,10 +22,12 @@ clusterName: ftqueue
 # Required: a Secret with the entry cluster.key, which encrypts the traffic between the replicas.
 # For `sqs` with callersSecret, it also needs the entry sqs.key.
 clusterKeySecret: ""
-# A Secret with the entries tls.crt and tls.key. With it, callers must use TLS.
+# Required: a Secret with the entries tls.crt and tls.key. Callers must use TLS.
 tlsSecret: ""
-# A Secret with the entry callers.toml. With it, callers need a token.
+# Required: a Secret with the entry callers.toml. Callers need a token.
 callersSecret: ""
+# Set it to do without one of these two, or both. Without callers, every pod that reaches the replicas can do everything.
+trustedNetwork: false
 
 # Set it if pods have IPv6 addresses. The replicas then listen on [::], which takes IPv4 too.
 # It is off by default, because a replica cannot listen there if its node's kernel lacks IPv6.
@@ -67,8 +67,6 @@ backup:
   podAnnotations: {}
   # The name of a file on the volume. With it, `helm install` restores that backup, and starts no replica.
   restore: ""
-  # The restored queues deliver nothing until `ftqueue resume --restored`.
-  restorePaused: false
 
 # Prometheus' metrics, at port 7200.
 metrics:

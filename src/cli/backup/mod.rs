@@ -139,12 +139,12 @@ pub(crate) async fn run(arguments: BackupArguments) -> io::Result<Exit> {
         if made.is_ok() { doubt(endpoint, &arguments.credentials.get()).await } else { None };
     if let (Ok(Summary { file, header, .. }), None) = (&made, &warning) {
         confirm(&arguments.endpoints, &arguments.credentials.get(), header.unix_milliseconds).await;
-        match arguments.keep.map(|keep| series::prune(file, keep.get(), header.sequence)) {
+        match arguments.keep.map(|keep| series::prune(file, keep.get(), header)) {
             None | Some(Ok(0)) => {}
             Some(Ok(spared)) => {
                 warning = Some(format!(
-                    "kept {spared} more of the older backups, because they have more operations than this one: unless the \
-                     cluster was restored or is new, check that its replicas have their data directories"
+                    "left {spared} more files of this series alone: they are of another cluster, from before 0.7.0, damaged, or \
+                     have more operations than this backup. Remove them yourself once you need them no more"
                 ));
             }
             Some(Err(error)) => {

@@ -7,7 +7,7 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
 use crate::cli::output::utc::utc;
-use crate::core::storage::BackupReader;
+use crate::core::storage::{BackupHeader, BackupReader};
 
 /// What follows the prefix in a name. A `0` stands for any digit.
 const PATTERN: &[u8] = b"-00000000T000000Z.backup";
@@ -24,12 +24,12 @@ pub(super) fn name(prefix: &Path, unix_milliseconds: u64) -> PathBuf {
 /// Removes the oldest files of the series that `newest` belongs to, until `keep` are left. It never removes `newest`, even if
 /// a clock has given others a later time. If another run has removed `newest`, it removes nothing.
 ///
-/// It spares the backups that go beyond `sequence`, which is that of `newest`, and gives how many. A cluster that began without
-/// its disks would otherwise replace the only ones that have the jobs.
+/// Only backups of the cluster in `header` count, and only up to its sequence: a cluster that has accepted a loss would
+/// otherwise replace the only ones that have the jobs. Returns how many files of the series it has left alone for that.
 ///
 /// # Errors
 /// An I/O error.
-pub(super) fn prune(newest: &Path, keep: usize, sequence: u64) -> io::Result<usize> {
+pub(super) fn prune(newest: &Path, keep: usize, header: &BackupHeader) -> io::Result<usize> {
     let own = newest.file_name().unwrap_or_default();
     let folder = newest.parent().filter(|it| !it.as_os_str().is_empty());
     let folder = folder.unwrap_or_else(|| Path::new("."));
@@ -48,11 +48,14 @@ pub(super) fn prune(newest: &Path, keep: usize, sequence: u64) -> io::Result<usi
         }
     }
     others.sort();
-    let is_ahead =
-        |file: &&PathBuf| BackupReader::open(file).is_ok_and(|(_, it)| it.sequence > sequence);
-    let (ahead, old): (Vec<_>, Vec<_>) =
-        others.iter().rev().skip(keep.saturating_sub(1)).partition(is_ahead);
-    old.into_iter().try_for_each(fs::remove_file).map(|()| ahead.len())
+    let is_earlier = |(_, it): (_, BackupHeader)| {
+        (&it.cluster, it.cluster_id) == (&header.cluster, header.cluster_id)
+            && it.sequence <= header.sequence
+    };
+    let (earlier, spared): (Vec<_>, Vec<_>) =
+        others.iter().rev().partition(|file| BackupReader::open(file).is_ok_and(is_earlier));
+    earlier.into_iter().skip(keep.saturating_sub(1)).try_for_each(fs::remove_file)?;
+    Ok(spared.len())
 }
 
 /// None if the name belongs to no series.
@@ -68,6 +71,44 @@ mod tests {
     use std::thread;
 
     use super::*;
+    use crate::core::storage::BackupWriter;
+    use crate::model::types::{Level, ReplicaId};
+
+    fn header() -> BackupHeader {
+        BackupHeader {
+            cluster: "jobs".to_owned(),
+            cluster_id: 7,
+            replica: ReplicaId(0),
+            unix_milliseconds: 1,
+            sequence: 100,
+            queues: 0,
+            items: 0,
+        }
+    }
+
+    fn write(file: &Path, header: &BackupHeader) {
+        let file = fs::File::create(file).unwrap();
+        BackupWriter::begin(file, header, Level::HIGHEST).unwrap().end().unwrap();
+    }
+
+    #[test]
+    fn only_earlier_backups_of_the_same_cluster_are_removed_or_counted() {
+        let directory = tempfile::tempdir().unwrap();
+        let file = |day: u64| name(&directory.path().join("jobs"), day * 86_400_000);
+        let headers = [
+            header(),
+            header(),
+            BackupHeader { cluster_id: 8, sequence: 5, ..header() },
+            BackupHeader { cluster_id: 0, ..header() },
+            BackupHeader { cluster: "mail".to_owned(), ..header() },
+            BackupHeader { sequence: 101, ..header() },
+        ];
+        (0..).zip(&headers).for_each(|(day, header)| write(&file(day), header));
+        fs::write(file(6), "not a backup").unwrap();
+        write(&file(7), &header());
+        assert_eq!(prune(&file(7), 2, &header()).unwrap(), 5);
+        assert_eq!(Vec::from_iter((0..8).filter(|day| !file(*day).exists())), [0]);
+    }
 
     #[test]
     fn only_the_oldest_files_of_the_series_are_removed() {
@@ -84,18 +125,18 @@ mod tests {
             "old-jobs-19700101T000101Z.backup",
         ]
         .map(|name| directory.path().join(name));
-        series.iter().chain(&strangers).for_each(|file| fs::write(file, "").unwrap());
+        series.iter().chain(&strangers).for_each(|file| write(file, &header()));
         let left = || series.each_ref().map(|file| file.exists());
 
-        prune(&series[3], 3, 0).unwrap();
+        prune(&series[3], 3, &header()).unwrap();
         assert_eq!(left(), [false, true, true, true]);
         // A clock was put back.
-        prune(&series[1], 2, 0).unwrap();
+        prune(&series[1], 2, &header()).unwrap();
         assert_eq!(left(), [false, true, false, true]);
-        prune(&series[1], 1, 0).unwrap();
+        prune(&series[1], 1, &header()).unwrap();
         assert_eq!(left(), [false, true, false, false]);
         // A slower run has lost its file to the one before.
-        prune(&series[3], 1, 0).unwrap();
+        prune(&series[3], 1, &header()).unwrap();
         assert_eq!(left(), [false, true, false, false]);
         assert!(strangers.iter().all(|file| file.exists()));
     }
@@ -106,12 +147,12 @@ mod tests {
         let files = [1, 2].map(|day| name(&directory.path().join("jobs"), day * 86_400_000));
         let start = Barrier::new(files.len());
         for round in 0..2_000 {
-            files.iter().for_each(|file| fs::write(file, "").unwrap());
+            files.iter().for_each(|file| write(file, &header()));
             thread::scope(|scope| {
                 for file in &files {
                     scope.spawn(|| {
                         start.wait();
-                        prune(file, 1, 0).unwrap();
+                        prune(file, 1, &header()).unwrap();
                     });
                 }
             });

@@ -26,14 +26,20 @@ impl Summary {
         format!("{:032x}", u128::from_be_bytes(self.check))
     }
 
+    /// None for a backup from before clusters had ids.
+    fn cluster_id(&self) -> Option<String> {
+        (self.header.cluster_id != 0).then(|| format!("{:016x}", self.header.cluster_id))
+    }
+
     /// Lines for people.
     pub(crate) fn text(&self) -> String {
-        let BackupHeader { cluster, replica, unix_milliseconds, sequence, queues, items } =
+        let BackupHeader { cluster, replica, unix_milliseconds, sequence, queues, items, .. } =
             &self.header;
         let file =
             if is_stream(&self.file) { "(stream)".into() } else { self.file.to_string_lossy() };
+        let id = self.cluster_id().map(|id| format!(" ({id})")).unwrap_or_default();
         format!(
-            "backup   {file} of {} bytes, check {}\nmade     by replica {} of cluster {cluster}, at {}\n\
+            "backup   {file} of {} bytes, check {}\nmade     by replica {} of cluster {cluster}{id}, at {}\n\
              holds    queues {queues}, jobs {items}, through operation {sequence}",
             self.bytes,
             self.check_in_hex(),
@@ -44,13 +50,14 @@ impl Summary {
 
     /// The same for machines.
     pub(crate) fn object(&self) -> Value {
-        let BackupHeader { cluster, replica, unix_milliseconds, sequence, queues, items } =
+        let BackupHeader { cluster, replica, unix_milliseconds, sequence, queues, items, .. } =
             &self.header;
         json!({
             "file": self.file.to_string_lossy(),
             "bytes": self.bytes,
             "check": self.check_in_hex(),
             "cluster": cluster,
+            "cluster_id": self.cluster_id(),
             "replica": replica.0,
             "unix_ms": unix_milliseconds,
             "sequence": sequence,

@@ -156,6 +156,7 @@ async fn a_backup_that_nobody_reads_to_its_end_is_none() {
 
 fn whole() -> Vec<u8> {
     let header = BackupHeader {
+        cluster_id: 0,
         cluster: "queues".to_owned(),
         replica: ReplicaId(2),
         unix_milliseconds: 7,

@@ -5,6 +5,8 @@ use std::io;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
+use crate::core::storage;
+
 /// The directory of a cluster: the user's, or one for this run only.
 pub(super) struct Directory {
     path: PathBuf,
@@ -29,6 +31,23 @@ impl Directory {
         made.map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", path.display())))?;
         let path = fs::canonicalize(path)?;
         Ok(Self { path, temporary })
+    }
+
+    /// Makes a new cluster, unless a replica was started here before. Its log shows that even if its data is missing.
+    ///
+    /// # Errors
+    /// When the first replica's directory cannot be used.
+    pub(super) fn init_once(&self) -> io::Result<()> {
+        if !Self::log_of_replica(&self.path, 0).try_exists()? {
+            storage::allow_new_cluster(&Self::of_replica(&self.path, 0))
+                .map_err(io::Error::other)?;
+        }
+        Ok(())
+    }
+
+    /// Where a replica's output is in a cluster's directory.
+    pub(super) fn log_of_replica(path: &Path, id: u8) -> PathBuf {
+        path.join(format!("replica-{id}.log"))
     }
 
     /// Where a replica's data is in a cluster's directory.

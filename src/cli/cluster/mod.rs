@@ -130,6 +130,7 @@ pub(crate) async fn run(arguments: ClusterArguments) -> io::Result<Exit> {
     }
     layout.replace_taken_ports()?;
     let directory = Directory::prepare(data)?;
+    directory.init_once()?;
     let mut signals = StopSignals::new()?;
     let memory = memory.unwrap_or_else(|| SystemLimits::read().share(replicas.into()).bytes);
     let mut cluster =

@@ -49,7 +49,7 @@ pub(super) struct Process {
 impl Starter {
     /// Where a replica's output goes.
     pub(super) fn log(&self, id: u8) -> PathBuf {
-        self.directory.join(format!("replica-{id}.log"))
+        Directory::log_of_replica(&self.directory, id)
     }
 
     /// Starts a replica, for the first time or again.

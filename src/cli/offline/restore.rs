@@ -19,7 +19,6 @@ use crate::core::messages::entry::Replacement;
 use crate::core::messages::wire::ClusterId;
 use crate::core::replica::Snapshot;
 use crate::core::storage::{self, BackupHeader, BackupReader, Owner, Restore};
-use crate::model::text::shown;
 use crate::model::types::{MAX_REPLICAS, ReplicaId, Stub, ViewNumber};
 
 /// How many bytes of bodies go into one file.
@@ -36,8 +35,8 @@ The new cluster has the queues of the backup with their ids, labels and jobs. Se
 A request with an idempotency key that was answered before the backup gets the same response again and is not executed twice. Everything that was \
 answered after the backup is missing.
 
-Jobs that finished after the backup run again. With --paused, nothing runs until you have looked at the queues and run \
-`ftqueue resume --restored`. Give it for all replicas or for none.
+Jobs that finished after the backup run again. So all queues begin paused: look at them, and then run \
+`ftqueue resume --restored`. The attempts that ran during the backup do not count.
 
 Choose a name that no cluster has had, nor an earlier restore of the same backup. The name keeps the new replicas apart from \
 those of the old cluster if one of them still runs. Replicas of two clusters with the same name and key would join each other \
@@ -46,7 +45,8 @@ and lose data.
 Run it as the user that will run the replica: only that user can read the directory. A backup has no settings, so start the \
 replicas with the flags for the cluster key, TLS and callers again.
 
-A replica that was not restored can start with an empty directory once a majority was: it recovers from the others.
+The first start needs all replicas, and compares their backups. If a majority was restored, the rest can have empty \
+directories.
 
 Exits with 6 if the backup is damaged, and with 3 if it cannot be read or DIR cannot be used.
 
@@ -76,10 +76,6 @@ pub(crate) struct RestoreArguments {
     /// Allow the old cluster's name. Safe only if no old replica will ever run again: an old one would join the new cluster
     #[arg(long)]
     same_name: bool,
-
-    /// Start with all queues paused, whatever workers declare, until `ftqueue resume --restored`
-    #[arg(long)]
-    paused: bool,
 
     #[command(flatten)]
     output: OutputArguments,
@@ -126,9 +122,7 @@ pub(crate) fn run(arguments: &RestoreArguments) -> io::Result<Exit> {
                 out,
                 "{text}\nrestored as replica {id} of cluster {cluster_name}, in {directory}"
             )?;
-            if let Some(count) = paused {
-                writeln!(out, "paused   queues {count}, until `ftqueue resume --restored`")?;
-            }
+            writeln!(out, "paused   queues {paused}, until `ftqueue resume --restored`")?;
             // Replicas whose list has a gap wait to be added, and a replaced machine leaves one.
             writeln!(out, "ids      must count from 0 without a gap, here and in --cluster")?;
             writeln!(
@@ -151,11 +145,11 @@ pub(crate) fn run(arguments: &RestoreArguments) -> io::Result<Exit> {
     }
 }
 
-/// Also returns how many queues it has paused, with `--paused`.
-fn make(arguments: &RestoreArguments) -> Result<(Summary, Option<usize>), NotMade> {
-    let RestoreArguments { file, data, id, cluster_name, same_name, paused, output } = arguments;
+/// Also returns how many queues it has paused.
+fn make(arguments: &RestoreArguments) -> Result<(Summary, usize), NotMade> {
+    let RestoreArguments { file, data, id, cluster_name, same_name, output } = arguments;
     let progress = Progress::new("restoring", output.json);
-    // First of all: a bad file fails on every machine, and replicas with unmarked directories would begin an empty cluster.
+    // First of all: no replica must take the directory for a new one after a failure.
     let mut restore = Restore::begin(data)?;
     let (backup, header) = open(file, &progress)?;
     if *cluster_name == header.cluster && !same_name {
@@ -175,19 +169,9 @@ fn make(arguments: &RestoreArguments) -> Result<(Summary, Option<usize>), NotMad
         };
     let owner = Owner { cluster: cluster_name.clone(), replica: ReplicaId(*id) };
     queues.begin_cluster(1 + ClusterId::from_name(cluster_name).0 % 4_096);
-    let count = match paused.then(|| queues.pause_all()).transpose() {
-        Ok(count) => count,
-        Err(queue) => {
-            restore.abandon();
-            let why = format!(
-                "the queues in this backup are too full to pause {}: restore without --paused, and keep the workers stopped",
-                shown(queue)
-            );
-            return Err(NotMade { exit: Exit::Unreachable, why });
-        }
-    };
-    restore.finish(&owner, unix_milliseconds(), &replacement(queues, summary.check, *paused))?;
-    Ok((summary, count))
+    let paused = queues.prepare_restored();
+    restore.finish(&owner, unix_milliseconds(), &replacement(queues, summary.check))?;
+    Ok((summary, paused))
 }
 
 /// Reads a whole backup, all of which must be right; from standard input if it is `-`. Most long bodies are only checked.
@@ -239,7 +223,8 @@ fn read_all(
         }
     }
     queues.parts_end().map_err(|malformed| backup.bad(malformed.0))?;
-    if (queues.sequence(), queues.counts()) != (header.sequence, (header.queues, header.items)) {
+    let told = (header.cluster_id, header.sequence, (header.queues, header.items));
+    if (queues.cluster_id(), queues.sequence(), queues.counts()) != told {
         return Err(backup.bad("it is not what its header says"));
     }
     stored.sort_unstable();
@@ -260,10 +245,10 @@ fn read_all(
 ///
 /// The first view's number is derived from the backup's checksum. Replicas assume that entries with the same number and view
 /// are identical. With this view number, that happens only for logs from the same backup. A cluster that began empty numbers
-/// its views from 1, so it has no such entry. A paused beginning is another state, so it has another number too.
-fn replacement(queues: Queues, check: [u8; 16], is_paused: bool) -> Replacement {
+/// its views from 1, so it has no such entry.
+fn replacement(queues: Queues, check: [u8; 16]) -> Replacement {
     let [one, two, three, four, ..] = check;
-    let mark = u32::from_be_bytes([one, two, three, four ^ u8::from(is_paused)]);
+    let mark = u32::from_be_bytes([one, two, three, four]);
     Snapshot::beginning(queues.into(), ViewNumber::of_restore(mark)).make_replacement()
 }
 
@@ -312,6 +297,7 @@ mod tests {
         let (count, items) = queues.counts();
         let mut header = BackupHeader {
             cluster: "old".to_owned(),
+            cluster_id: 0,
             replica: ReplicaId(2),
             unix_milliseconds: 7,
             sequence: queues.sequence(),
@@ -374,7 +360,7 @@ mod tests {
     fn one_backup_is_one_beginning_and_another_is_another() {
         let check = |change: fn(&mut BackupHeader)| {
             let (summary, queues) = read_bytes(&backup(&queues(), change)).unwrap();
-            replacement(queues, summary.check, false)
+            replacement(queues, summary.check)
         };
         let (one, again) = (check(|_| {}), check(|_| {}));
         assert_eq!(one, again);
@@ -385,16 +371,12 @@ mod tests {
     }
 
     #[test]
-    fn a_paused_beginning_is_another_and_can_be_read_back() {
-        let (summary, plain) = read_bytes(&backup(&queues(), |_| {})).unwrap();
-        let mut paused = plain.fork();
-        assert_eq!(paused.pause_all(), Ok(1));
+    fn a_paused_beginning_can_be_read_back() {
+        let (_, mut paused) = read_bytes(&backup(&queues(), |_| {})).unwrap();
+        assert_eq!(paused.prepare_restored(), 1);
         // The backup's level had no overrides.
         let (_, again) = read_bytes(&backup(&paused, |_| {})).unwrap();
         assert_eq!(again.digest(), paused.digest());
         assert!(again.summary("-7").unwrap().settings.paused);
-        let [plain, paused] = [(plain, false), (paused, true)]
-            .map(|(queues, is_paused)| replacement(queues, summary.check, is_paused).promised);
-        assert_ne!(plain, paused);
     }
 }

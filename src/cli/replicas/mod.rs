@@ -22,7 +22,7 @@ use crate::client::Failure;
 #[derive(Args, Debug)]
 #[command(after_help = "\
 `set` says what the list should be: more replicas, fewer, others, or all of that at once. Calls go on meanwhile. Start each \
-new replica with the new list and --join, before or after this command. It needs the permission `admin`.
+new replica with the new list and an empty directory, before or after this command. It needs the permission `admin`.
 
 New replicas copy the queues first, and vote only when all of them are ready. `set` shows their progress. Once it prints \
 \"in force\", you can destroy the machines of removed replicas. You can interrupt and repeat it: the cluster carries the change \

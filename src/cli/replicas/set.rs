@@ -128,7 +128,7 @@ fn advice(known: Option<&Configuration>) -> String {
         let (id, address) = (place.replica, &place.address);
         sentences.push(match (place.state.as_str(), place.role.as_str()) {
             ("unheard", "joining") => format!(
-                "Replica {id} is not heard at {address}: start it with --id {id} --join, this list as --cluster, and the \
+                "Replica {id} is not heard at {address}: start it with --id {id}, this list as --cluster, and the \
                  cluster's name and key, and check that UDP passes both ways."
             ),
             ("unheard", _) => format!("Replica {id} is not heard at {address}: start it."),

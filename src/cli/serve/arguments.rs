@@ -21,10 +21,10 @@ const MAX_NAME: usize = 64;
 const LONG_ABOUT: &str = "\
 Runs one replica of a cluster. It serves gRPC to clients, and talks to the other replicas by UDP.
 
-Start every replica of a cluster with the same --cluster list, --cluster-name and key, in any order. The first start of a \
-cluster needs all replicas; later, a majority is enough. The health service says SERVING once the replica can answer calls.
+Start every replica of a cluster with the same --cluster list, --cluster-name and key, in any order. A new cluster \
+needs all replicas, and `ftqueue init` for one of them; later, a majority is enough. The health service says SERVING once the replica can answer calls.
 
-To add a replica to a running cluster, start it with the new list and --join, and run `ftqueue replicas set`. After such a \
+To add a replica to a running cluster, start it with the new list, and run `ftqueue replicas set`. After such a \
 change the replicas remember their list, and --cluster only says where to look for the others.
 
 SIGTERM or Ctrl-C stops it. It first answers the calls that it has, for up to 5 seconds. With --durability async it then waits \
@@ -34,18 +34,20 @@ stops it at once.";
 const AFTER_HELP: &str = "\
 Examples:
   One replica, to try things out:
+    ftqueue init --data data/r0
     ftqueue serve --id 0 --cluster 0=127.0.0.1:7101 \\
       --listen 127.0.0.1:7001 --data data/r0
   The second of three, each on its own machine:
     ftqueue serve --id 1 --cluster 0=q0:7101,1=q1:7101,2=q2:7101 \\
-      --listen 0.0.0.0:7001 --data /var/lib/ftqueue
+      --listen 0.0.0.0:7001 --data /var/lib/ftqueue \\
+      --cluster-key-file cluster.key --trusted-network
 
 The cluster's key:
   It encrypts the traffic between the replicas: 32 bytes as 64 hexadecimal digits,
   in the file that --cluster-key-file names or in the environment variable
   FTQUEUE_CLUSTER_KEY. Make one with: openssl rand -hex 32
-  Without one a well-known key is used: datagrams are then checked for damage,
-  but anyone can forge them. While the key is replaced, the file has two lines.
+  Only a replica on loopback and without callers can do without one. While the
+  key is replaced, the file has two lines.
 
 TLS and callers:
   `ftqueue certs DIR` writes all files that a secured cluster needs: see
@@ -56,8 +58,9 @@ Exit codes (docs/reference/exit-codes.md says what to do):
   1        failed while running; or another process was started with this id, or
            the clock or disk was set back; or the log has calls that this version
            does not know
-  2        invalid arguments, certificates, callers or key; or the data directory
-           was served with callers, and they are missing now
+  2        invalid arguments, certificates, callers or key; or a port is open to
+           other machines; or the data directory was served with callers, and
+           they are missing now
   3        cannot start: an address is in use, or the data directory is locked, or
            belongs to another replica, cluster or version
   4        a write or sync of the disk failed, or a start finds no room for what it must write
@@ -78,16 +81,9 @@ pub(crate) struct ServeArguments {
     #[arg(long, env = "FTQUEUE_CLUSTER", value_name = "0=HOST:PORT,1=HOST:PORT,…")]
     pub(super) cluster: Members,
 
-    /// Wait to be added to a running cluster by `ftqueue replicas set`, and never start a new one
+    /// After a start, wait for all other replicas without a time limit. For a machine that may have been rolled back
     ///
-    /// It matters only while the data directory is empty, so it can stay. A --cluster list whose ids have gaps implies it.
-    #[arg(long, env = "FTQUEUE_JOIN")]
-    pub(super) join: bool,
-
-    /// Vote only after hearing from all other replicas, and catching up. For a machine that may have been rolled back
-    ///
-    /// An old copy of the data directory, such as a VM snapshot, can otherwise lose acknowledged jobs. While another replica is
-    /// down, this one does not serve after a start.
+    /// By default, a replica waits up to 30 s for those that could know that its data directory is an old copy.
     #[arg(long, env = "FTQUEUE_WAIT_FOR_ALL")]
     pub(super) wait_for_all: bool,
 

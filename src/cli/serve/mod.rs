@@ -3,7 +3,9 @@
 mod advertise;
 mod api_threads;
 mod arguments;
+mod doors;
 mod failure;
+mod first_start;
 mod http;
 mod journal;
 pub(super) mod logs;
@@ -64,7 +66,7 @@ pub(crate) fn run(arguments: ServeArguments, warnings: &[String]) -> Exit {
 fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> {
     let mut config = Config::with_list(ReplicaId(arguments.id), arguments.cluster.texts())
         .map_err(Failure::Usage)?;
-    config.joins |= arguments.join;
+    config.inits = storage::is_new_cluster_allowed(&arguments.data);
     config.waits_for_all = arguments.wait_for_all;
     config.holds_upgrade = arguments.hold_upgrade;
     config.test_start = arguments.test_start;
@@ -85,7 +87,10 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
             "--hold-upgrade has no effect: the upgrade has finished, and only a restore leads back"
         );
     }
-    let (security, key) = secure(&arguments.security, cluster, arguments.sqs.sqs.is_some())?;
+    let listed = addresses.iter().find(|(id, _)| *id == config.id).map(|(_, at)| at.clone());
+    let is_local = doors::is_ring_on_loopback(listed.as_ref(), arguments.ring_listen.as_ref());
+    let (security, key) =
+        secure(&arguments.security, cluster, is_local, arguments.sqs.sqs.is_some())?;
 
     let no_runtime = |error| Failure::Start(format!("no runtime: {error}"));
     let tokio =
@@ -118,11 +123,17 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
                 None => None,
             },
         };
-        let listed = addresses.iter().find(|(id, _)| *id == config.id).map(|(_, listed)| listed);
         let by_default = || {
-            advertise::by_default(&arguments.listen, sockets.grpc.bound.local_addr().ok()?, listed?)
+            advertise::by_default(
+                &arguments.listen,
+                sockets.grpc.bound.local_addr().ok()?,
+                listed.as_ref()?,
+            )
         };
         config.endpoint = arguments.advertise.or_else(by_default).map(|at| at.to_string());
+        if !arguments.security.trusted_network {
+            doors::check_ports(&sockets, &security.gate)?;
+        }
         let directory = Arc::new(DataDirectory::open(&arguments.data)?);
         let protection = arguments.security.protection();
         protection.check(directory.path(), arguments.security.without_callers)?;
@@ -130,7 +141,7 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
         let (last, distrusted) = match directory.last_incarnation(&owner) {
             Ok(last) => (last, None),
             // The other replicas can supply what the directory held.
-            Err(damage @ storage::Error::Damaged { .. }) if config.replicas > 1 || config.joins => {
+            Err(damage @ storage::Error::Damaged { .. }) if config.replicas > 1 => {
                 let told = directory.owner_and_last_incarnation();
                 (told.map_or(Incarnation(0), |(_, last)| last), Some(damage))
             }
@@ -187,10 +198,12 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
 fn secure(
     arguments: &SecurityArguments,
     cluster: ClusterId,
+    is_ring_local: bool,
     serves_sqs: bool,
 ) -> Result<(Security, watch::Receiver<ClusterKey>), Failure> {
     let mut files = Watcher::default();
-    let Keys { key, fingerprints } = arguments.keys(cluster, &mut files).map_err(Failure::Usage)?;
+    let Keys { key, fingerprints } =
+        arguments.keys(cluster, is_ring_local, &mut files).map_err(Failure::Usage)?;
     let gate = arguments.gate(serves_sqs, &mut files).map_err(Failure::Usage)?.into();
     if fingerprints.is_none() {
         warn!("{}", Security::NO_KEY);

@@ -9,8 +9,8 @@ use tokio::task::{JoinError, JoinHandle};
 use tracing::{debug, info, warn};
 
 use super::failure::{Failure, no_signals};
-use super::logs;
 use super::sockets::{Socket, Sockets, listen};
+use super::{first_start, logs};
 use crate::cli::memory::{Memory, trim};
 use crate::cli::stop::signals::Signals;
 use crate::cli::stop::stdin;
@@ -50,7 +50,7 @@ pub(super) async fn run_until_told(
         "replica starting"
     );
     let (stop, stopping) = watch::channel(false);
-    let durability = start.durability;
+    let (durability, directory) = (start.durability, start.directory.clone());
     let replication = tokio::runtime::Handle::current();
     let test_start = start.config.test_start;
     let settings = api::Settings { durability, memory: memory.bytes, replication, test_start };
@@ -69,16 +69,10 @@ pub(super) async fn run_until_told(
         Err(NotStarted::Other(why)) => return Err(Failure::Start(why)),
         Err(NotStarted::Storage(error)) => return Err(error.into()),
     };
-    security.ring_exposed = !event_loop.address().to_canonical().is_loopback();
-    security.ports_exposed = sockets
-        .metrics
-        .iter()
-        .chain(http)
-        .chain(sqs)
-        .chain([&sockets.grpc])
-        .any(Socket::is_exposed);
+    security.ports_exposed = sockets.all().any(Socket::is_exposed);
     security.exposures().for_each(|warning| warn!("{warning}"));
     tokio::spawn(erased(handle.clone().follow(key)));
+    tokio::spawn(erased(first_start::watch(directory, handle.clone())));
     let callers = sockets.runtime;
     callers.spawn(erased(trim::follow_queues(handle.clone())));
     if test_start.is_some() {

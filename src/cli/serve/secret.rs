@@ -43,6 +43,11 @@ impl Secrets {
         }
     }
 
+    /// Whether anyone can seal a datagram that these open.
+    pub(in crate::cli) fn has_well_known(&self) -> bool {
+        [Some(self.0), self.1].contains(&Some(Self::WELL_KNOWN.0))
+    }
+
     /// What seals and opens the datagrams of a cluster.
     pub(in crate::cli) fn key(&self, cluster: ClusterId) -> ClusterKey {
         let key = ClusterKey::new(KEY_ID, &self.0, cluster);

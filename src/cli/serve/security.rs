@@ -49,6 +49,10 @@ pub(super) struct SecurityArguments {
     #[arg(long, env = "FTQUEUE_SQS_KEY_FILE", value_name = "FILE", requires = "callers")]
     sqs_key_file: Option<PathBuf>,
 
+    /// Serve beyond loopback without TLS or callers, because only trusted programs can reach this replica
+    #[arg(long, env = "FTQUEUE_TRUSTED_NETWORK")]
+    pub(super) trusted_network: bool,
+
     /// Start although the data directory was served with --callers or --tls-client-ca before. Needed for one start only
     #[arg(long, env = "FTQUEUE_WITHOUT_CALLERS", conflicts_with = "callers")]
     pub(super) without_callers: bool,
@@ -117,11 +121,30 @@ impl SecurityArguments {
     /// Takes the cluster key from its file, which `files` then watches, or from the environment.
     ///
     /// # Errors
-    /// If both are given, or there is no key in it.
-    pub(super) fn keys(&self, cluster: ClusterId, files: &mut Watcher) -> Result<Keys, String> {
+    /// If both are given, or there is no key in it. Also if the well-known key would let a stranger join, and read all jobs.
+    pub(super) fn keys(
+        &self,
+        cluster: ClusterId,
+        is_ring_local: bool,
+        files: &mut Watcher,
+    ) -> Result<Keys, String> {
+        let needs_secret = match self.protection() {
+            Protection::None => (!is_ring_local).then_some("other machines can reach its ring"),
+            _ => Some("it has callers"),
+        };
+        let refusal = needs_secret.map(|why| {
+            format!(
+                "this replica needs a secret cluster key, since {why}: with the well-known key, anyone can join and read all \
+                 jobs. See --cluster-key-file. A running cluster changes its key as docs/operations/security.md says"
+            )
+        });
         let (change, key) = watch::channel(Secrets::WELL_KNOWN.key(cluster));
+        let of_well_known = refusal.clone();
         let take = move |text: &[u8], source: &str| {
             let secrets = Secrets::parse(text, source)?;
+            if let Some(refusal) = of_well_known.as_ref().filter(|_| secrets.has_well_known()) {
+                return Err(format!("{source} holds the well-known key, but {refusal}"));
+            }
             change.send_replace(secrets.key(cluster));
             Ok(secrets.fingerprints())
         };
@@ -136,7 +159,7 @@ impl SecurityArguments {
                 Some(files.watch(&[path], move |read| take(&read[0].bytes, &source))?)
             }
             (None, Some(text)) => Some(Watched::fixed(take(&text, secret::VARIABLE)?)),
-            (None, None) => None,
+            (None, None) => refusal.map_or(Ok(None), Err)?,
         };
         Ok(Keys { key, fingerprints })
     }

@@ -37,6 +37,14 @@ pub(super) struct Socket {
     pub(super) bound: TcpSocket,
 }
 
+impl Sockets {
+    /// Those that are bound.
+    pub(super) fn all(&self) -> impl Iterator<Item = &Socket> {
+        let (http, sqs) = (self.http.iter().map(|it| &it.0), self.sqs.iter().map(|it| &it.0));
+        [&self.grpc].into_iter().chain(http).chain(sqs).chain(&self.metrics)
+    }
+}
+
 impl Socket {
     /// Whether other machines may be able to connect.
     pub(super) fn is_exposed(&self) -> bool {

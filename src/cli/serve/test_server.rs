@@ -7,6 +7,7 @@ use clap::{Args, Parser};
 use super::{ServeArguments, unix_milliseconds};
 use crate::cli::exit::Exit;
 use crate::cli::flags::settings;
+use crate::core::storage;
 
 const LONG_ABOUT: &str = "\
 Runs a replica for one test, with empty queues, on 127.0.0.1. It prints its address as soon as it serves, and keeps nothing \
@@ -44,6 +45,7 @@ struct Serve {
 /// If there is no temporary directory.
 pub(crate) fn run(arguments: &TestServerArguments) -> io::Result<Exit> {
     let directory = tempfile::Builder::new().prefix("ftqueue-test-").tempdir()?;
+    storage::allow_new_cluster(directory.path()).map_err(io::Error::other)?;
     // Nobody is ever called at the address in the list. With less memory, `share_one_arena` would run the program again.
     let line = format!(
         "serve --id 0 --cluster 0=127.0.0.1:1 --ring-listen 127.0.0.1:0 --listen 127.0.0.1:{} --durability async \

@@ -104,6 +104,7 @@ impl Replica {
             self.writes.watch(now, self.config.ack_timeout);
             self.watch_own_id(now, effects);
             self.watch_stall(now);
+            self.watch_witness(now);
             self.watch_space(now, effects);
             self.assess_readiness(now);
             self.with_service(|service, cluster| service.on_heartbeat(cluster, now, effects));

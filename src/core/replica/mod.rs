@@ -195,7 +195,7 @@ impl Replica {
             readiness_since: now,
             leaving: false,
             own_disk: OwnDisk::new(seed),
-            service: Hosted::new(Service::new(&config, me)),
+            service: Hosted::new(Service::new(&config, me, seed)),
             last_local: LocalSeq(0),
             messages: Messages::new(MAX_SLOTS, message_window),
             incoming: Incoming::new(&config),

@@ -74,7 +74,10 @@ impl Replica {
             return Some((Reason::Removed, why));
         }
         if self.is_mute() {
-            let why = "it waits to be added to the cluster: see 'ftqueue replicas set --help'";
+            let why = "its data directory is empty: if it had data, check its mount; otherwise it waits for 'ftqueue init', or \
+                       to be added by 'ftqueue replicas set'";
+            let added = "it waits to be added to the cluster: see 'ftqueue replicas set --help'";
+            let why = if self.has_new_disk() { why } else { added };
             return Some((Reason::Joining, why.to_owned() + &self.describe_rejected(now)));
         }
         if self.own_disk.is_full() {
@@ -114,8 +117,7 @@ impl Replica {
             }
             Status::Outside(_) if self.counters.impossible_views > 0 => because(
                 Reason::Diverged,
-                "it has operations that the other replicas lack: was one of them restored from another backup, or were only \
-                 some restored with --paused? was a loss accepted without it? see 'ftqueue recover --help'",
+                "it has operations that the other replicas lack: was a loss accepted without it? see 'ftqueue recover --help'",
             ),
             Status::Outside(learner) => Some(match self.copies.in_progress() {
                 Some(copying) => (Reason::CatchingUp, copying.describe()),

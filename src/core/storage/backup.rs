@@ -31,6 +31,8 @@ const MAX_NAME: usize = 255;
 pub(crate) struct BackupHeader {
     /// The cluster's name.
     pub(crate) cluster: String,
+    /// The cluster's random id; 0 before format 8.
+    pub(crate) cluster_id: u64,
     /// The replica that made it.
     pub(crate) replica: ReplicaId,
     /// When it was made, by that replica's clock, in milliseconds since 1970. For display only.
@@ -54,6 +56,9 @@ impl BackupHeader {
         writer.varint(self.sequence);
         writer.varint(self.queues);
         writer.varint(self.items);
+        if self.cluster_id != 0 {
+            writer.u64(self.cluster_id);
+        }
         bytes
     }
 
@@ -73,6 +78,7 @@ impl BackupHeader {
             sequence: reader.varint()?,
             queues: reader.varint()?,
             items: reader.varint()?,
+            cluster_id: if reader.is_empty() { 0 } else { reader.u64()? },
         };
         if reader.is_empty() { Ok(header) } else { Err(Malformed("bytes follow the header")) }
     }
@@ -242,6 +248,7 @@ mod tests {
 
     fn header() -> BackupHeader {
         BackupHeader {
+            cluster_id: 0,
             cluster: "queues".to_owned(),
             replica: ReplicaId(2),
             unix_milliseconds: 1 << 40,

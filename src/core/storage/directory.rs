@@ -172,7 +172,7 @@ impl DataDirectory {
 }
 
 /// Creates a directory that only this user can access, and makes its name durable.
-fn create(path: &Path) -> io::Result<()> {
+pub(super) fn create(path: &Path) -> io::Result<()> {
     let mut missing = path;
     while let Some(parent) = missing.parent()
         && !parent.as_os_str().is_empty()

@@ -10,6 +10,9 @@ pub const DISTRUSTED: &str = "not-to-be-trusted";
 pub(crate) const SERVED_WITH_CALLERS: &str = "served-with-callers";
 pub(crate) const SERVED_WITH_CLIENT_CA: &str = "served-with-client-ca";
 
+/// Says that the replica can make a new cluster.
+pub(super) const NEW_CLUSTER: &str = "new-cluster";
+
 /// The suffix of a file that is still being written.
 pub(super) const UNFINISHED: &str = ".new";
 

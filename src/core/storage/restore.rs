@@ -11,15 +11,21 @@ use super::disk::{Disk as _, Folder};
 use super::error::Error;
 use super::incarnation::{Owner, is_of_incarnation};
 use super::log::{Append, SEGMENT_LENGTH, Storage};
-use super::names::{SERVED_WITH_CALLERS, SERVED_WITH_CLIENT_CA, is_of_log};
+use super::names::{NEW_CLUSTER, SERVED_WITH_CALLERS, SERVED_WITH_CLIENT_CA, is_of_log};
 use crate::core::messages::entry::{Record, Replacement};
 use crate::model::types::Stub;
 
 /// Each ext4 file system has a folder of this name.
 const LOST_AND_FOUND: &str = "lost+found";
 /// Files that a folder can hold and still count as empty. They stay: a directory that needed `--callers` still needs it.
-const HARMLESS: [&str; 5] =
-    [UNFINISHED_RESTORE, LOCK, LOST_AND_FOUND, SERVED_WITH_CALLERS, SERVED_WITH_CLIENT_CA];
+const HARMLESS: [&str; 6] = [
+    UNFINISHED_RESTORE,
+    NEW_CLUSTER,
+    LOCK,
+    LOST_AND_FOUND,
+    SERVED_WITH_CALLERS,
+    SERVED_WITH_CLIENT_CA,
+];
 
 /// Makes a data directory in an empty or missing folder.
 ///

@@ -51,6 +51,13 @@ pub enum InternalOp {
         /// [`Level::V0_3`] to [`Level::HIGHEST`].
         level: Level,
     },
+    /// Gives the cluster its id, unless it has one.
+    Identify {
+        /// Random; not 0.
+        id: u64,
+        /// When its sender started, in milliseconds since 1970. The leases of a new cluster count on from that.
+        now: u64,
+    },
     /// From here on the queues' limits are derived from this amount of memory, and long bodies get stubs.
     Limit {
         /// What a majority of the replicas has, in bytes; at least 1.
@@ -162,6 +169,7 @@ const IN_USE: u8 = 42;
 const DISK_LIMIT: u8 = 43;
 const COMPARE: u8 = 44;
 const REFILL_GROUP: u8 = 47;
+const IDENTIFY: u8 = 50;
 
 impl InternalOp {
     /// How many bytes a piece takes besides its own.
@@ -170,7 +178,7 @@ impl InternalOp {
     pub(crate) const WHOLE_LEN: usize = 1 + 10 + 10 + 8;
 
     pub(super) fn has_tag(tag: u8) -> bool {
-        (TICK..=COMPARE).contains(&tag) || tag == REFILL_GROUP
+        (TICK..=COMPARE).contains(&tag) || [REFILL_GROUP, IDENTIFY].contains(&tag)
     }
 
     pub(super) fn tag(&self) -> u8 {
@@ -181,6 +189,7 @@ impl InternalOp {
             Self::Piece { .. } => PIECE,
             Self::Whole { .. } => WHOLE,
             Self::Raise { .. } => RAISE,
+            Self::Identify { .. } => IDENTIFY,
             Self::Limit { .. } => LIMIT,
             Self::DiskLimit { .. } => DISK_LIMIT,
             Self::Due { .. } => DUE,
@@ -198,6 +207,7 @@ impl InternalOp {
             Self::Limit { .. } | Self::Due { .. } | Self::Fire { .. } => Level::V0_3,
             Self::Refill { .. } | Self::InUse { .. } => Level::V0_4,
             Self::DiskLimit { .. } | Self::Compare(_) | Self::RefillGroup { .. } => Level::V0_5,
+            Self::Identify { .. } => Level::V0_7,
             _ => Level::V0_2,
         }
     }
@@ -235,6 +245,10 @@ impl InternalOp {
                 writer.u64(*check);
             }
             Self::Raise { level } => writer.u8(level.0),
+            Self::Identify { id, now } => {
+                writer.u64(*id);
+                writer.varint(*now);
+            }
             Self::Limit { memory } | Self::DiskLimit { memory } => writer.varint(*memory),
         }
     }
@@ -285,6 +299,10 @@ impl InternalOp {
             RAISE => match Level(reader.u8()?) {
                 level if (Level::V0_3..=Level::HIGHEST).contains(&level) => Self::Raise { level },
                 _ => return Err(Malformed("a level of operations is unknown")),
+            },
+            IDENTIFY => match (reader.u64()?, reader.varint()?) {
+                (0, _) => return Err(Malformed("a cluster's id is 0")),
+                (id, now) => Self::Identify { id, now },
             },
             DISK_LIMIT => Self::DiskLimit { memory: reader.varint()? },
             LIMIT => match reader.varint()? {

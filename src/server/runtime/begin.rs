@@ -28,7 +28,7 @@ pub(super) fn begin(
     config: &Config,
     new_replica: impl Fn() -> Replica,
 ) -> Result<(Replica, Storage<Folder>), NotStarted> {
-    let (directory, alone) = (shared.directory.as_path(), config.replicas == 1 && !config.joins);
+    let (directory, alone) = (shared.directory.as_path(), config.replicas == 1);
     let folder = Folder::new(directory);
     let names = folder.list().unwrap_or_default();
     let bytes: u64 = names.iter().filter_map(|name| folder.length(name).ok()).sum();
@@ -50,11 +50,16 @@ pub(super) fn begin(
     // The cluster may have grown since --cluster was written.
     let alone = alone && replica.report(Instant::default()).configuration.slots.len() <= 1;
     match opened {
-        Ok((_, recovered)) if alone && recovered.disk == DiskState::Lost => Err(Error::Damaged {
-            path: directory.to_owned(),
-            detail: "what was on the disk was lost".to_owned(),
+        // A machine that is added to a cluster begins with a lost disk.
+        Ok((_, recovered))
+            if alone && !replica.is_joining() && recovered.disk == DiskState::Lost =>
+        {
+            Err(Error::Damaged {
+                path: directory.to_owned(),
+                detail: "what was on the disk was lost".to_owned(),
+            }
+            .into())
         }
-        .into()),
         Ok((storage, recovered)) => {
             check_count(directory, replica.first_replicas(), config)?;
             if matches!(recovered.disk, DiskState::Sound | DiskState::Accepted) {
@@ -85,7 +90,7 @@ pub(super) fn begin(
 /// Until the list is changed for the first time, only `--cluster` says where the replicas are. It cannot change who votes.
 fn check_count(directory: &Path, first: Option<usize>, config: &Config) -> Result<(), NotStarted> {
     let listed = config.replicas;
-    match first.filter(|_| !config.joins) {
+    match first {
         Some(first) if listed < first => Err(NotStarted::Other(format!(
             "the data directory {} is of a cluster of {first} replicas, and --cluster names {listed}: start it with the \
              {first} that it was. Then change their number with `ftqueue replicas set`",

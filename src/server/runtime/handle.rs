@@ -111,6 +111,8 @@ pub(crate) enum Query {
     Activity(oneshot::Sender<Activity>),
     /// To use another cluster key.
     Rekey(Box<ClusterKey>),
+    /// To make a new cluster, if the disks of all replicas are new.
+    Init,
     /// To give back the items of these leases: no caller has heard of them.
     GiveBack(Vec<u64>),
     /// What became of bodies that are not in the files.
@@ -254,6 +256,12 @@ impl Handle {
     /// If the replica is stopping.
     pub(crate) async fn take_activity(&self) -> Result<Activity, Refusal> {
         self.ask_in_turn(Query::Activity).await.ok_or_else(|| shutting_down(false))
+    }
+
+    /// Lets the replica make a new cluster, if the disks of all replicas are new.
+    pub(crate) async fn init(&self) {
+        // A replica that has stopped makes nothing.
+        self.queries.send(Query::Init).await.ok();
     }
 
     /// Passes each change of the cluster key on to the replica, until one of them ends.

@@ -8,12 +8,11 @@ RESTORE = DAILY | {"restore": "monday.backup"}
 
 
 def check(checks):
-    checks.equal("the defaults have no Jobs", Release({}).kinds() & {"CronJob", "Job"}, set())
+    checks.equal("by default, an upgrade has no Jobs", Release({}, is_upgrade=True).kinds() & {"CronJob", "Job"}, set())
     for what, values, named in [
         ("a schedule without a claim", {"backup": {"schedule": "@daily"}}, "set backup.claim"),
         ("keeping no backup", {"backup": DAILY | {"keep": 0}}, "keep"),
         ("a backup without a token", {"backup": DAILY, "callersSecret": "callers"}, "set backup.tokenSecret"),
-        ("a restore that joins", {"backup": RESTORE, "join": True}, "set join=false"),
     ]:
         check_refused(checks, what, values, named)
     ran = run("helm", "template", CHART, LEAST, "--is-upgrade", "--set=backup.claim=backups,backup.restore=monday.backup", check=False)
@@ -34,9 +33,8 @@ def check(checks):
     checks.equal("no replica and no backup runs during a restore", (spec["replicas"], "CronJob" in release.kinds()), (0, False))
     claim = release.objects["PersistentVolumeClaim", "data-ftqueue-2"]
     checks.equal("a restore claims what the StatefulSet would", claim["spec"], spec["volumeClaimTemplates"][0]["spec"])
-    for paused in (False, True):
-        job = Release({"backup": RESTORE | {"restorePaused": paused}}).objects["Job", "ftqueue-restore-2"]
-        checks.equal(f"restorePaused={paused}", "--paused" in job["spec"]["template"]["spec"]["containers"][0]["args"], paused)
+    jobs = [name for kind, name in release.objects if kind == "Job"]
+    checks.equal("a restore makes no new cluster", jobs, [f"ftqueue-restore-{id}" for id in range(3)])
     check_placement(checks)
 
 

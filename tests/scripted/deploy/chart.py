@@ -16,6 +16,8 @@ def check_values(checks):
         ("replicas=4", "replicas"),
         ("replicaCount=5", "replicaCount"),
         ("clusterKeySecret=", "set clusterKeySecret"),
+        ("trustedNetwork=false", "set tlsSecret and callersSecret"),
+        ("trustedNetwork=false,tlsSecret=tls", "set tlsSecret and callersSecret"),
         ("image.repository=", "set image.repository"),
     ]:
         ran = run("helm", "template", CHART, LEAST, f"--set={wrong}", check=False)
@@ -53,7 +55,7 @@ def check_lifecycle(checks, binary, image, folder):
         checks.true("a call without TLS is refused", "TLS_REQUIRED" in node.exec("ftqueue-1", "queues", check=False).stderr)
         until("the budget lets one pod go", lambda: get("pdb", "ftqueue")["status"]["disruptionsAllowed"] == 1)
 
-        five = re.search(r"replicas set (\S+)", upgrade("replicas=5,join=true"))[1]
+        five = re.search(r"replicas set (\S+)", upgrade("replicas=5"))[1]
         until("five pods run", lambda: node.sync() == 3 and len(node.uids) == 5)
         checks.true("five are in force", "is in force" in call("replicas", "set", five))
         until("five pods are ready", lambda: node.sync() == 5)

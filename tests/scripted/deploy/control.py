@@ -73,7 +73,7 @@ def control_plane(folder, namespace, more_controllers=""):
         until("the API server is ready", lambda: run("kubectl", "get", "--raw=/readyz", check=False).returncode == 0)
         stack.enter_context(server(
             folder, "kube-controller-manager", f"--kubeconfig={config}", "--secure-port=0", "--leader-elect=false",
-            f"--controllers=statefulset,serviceaccount,disruption,{more_controllers}".rstrip(","),
+            f"--controllers=statefulset,serviceaccount,disruption,job,{more_controllers}".rstrip(","),
         ))
         run("kubectl", "create", "namespace", namespace)
         run("kubectl", "label", "namespace", namespace, "pod-security.kubernetes.io/enforce=restricted")

@@ -56,9 +56,9 @@ def replica(binary, values, *flags, prepare="true"):
     of_image = re.search(r"FTQUEUE_LISTEN=(\S+)", Path("deploy/Dockerfile").read_text())[1]
     variables = {"FTQUEUE_LISTEN": of_image} | Release(PORTS | values).variables()
     # The others name files that only a pod has.
-    names = ["FTQUEUE_LISTEN", "FTQUEUE_METRICS", "FTQUEUE_HTTP", "FTQUEUE_HTTP_HOST", "FTQUEUE_SQS"]
+    names = ["FTQUEUE_LISTEN", "FTQUEUE_METRICS", "FTQUEUE_HTTP", "FTQUEUE_HTTP_HOST", "FTQUEUE_SQS", "FTQUEUE_TRUSTED_NETWORK"]
     with tempfile.TemporaryDirectory() as data, subprocess.Popen(
-        [*UNSHARE, "sh", "-ec", f'ip link set lo up; {prepare}; echo; exec "$@"', "sh",
+        [*UNSHARE, "sh", "-ec", f'ip link set lo up; {prepare}; {binary} init --data={data} >/dev/null; echo; exec "$@"', "sh",
          "env", *(f"{name}={variables[name]}" for name in names),
          binary, "serve", "--id=0", "--cluster=0=127.0.0.1:7100", f"--data={data}", "--log=error", *flags],
         stdout=subprocess.PIPE,

@@ -18,6 +18,7 @@ class Node:
         self.volumes = set()
         self.ready = set()
         self.started = []
+        self.finished = set()
 
     def __enter__(self):
         run("docker", "network", "create", "--internal", self.network)
@@ -40,6 +41,7 @@ class Node:
     def sync(self):
         """Stops and starts containers, tells the API server which pods are ready, and returns how many are."""
         pods = {pod["metadata"]["name"]: pod for pod in get("pods")["items"]}
+        of_jobs = [pods.pop(name) for name, pod in list(pods.items()) if pod["spec"]["restartPolicy"] == "Never"]
         for name, uid in list(self.uids.items()):
             if name not in pods or pods[name]["metadata"]["uid"] != uid:
                 run("docker", "stop", self.container(name))
@@ -51,7 +53,25 @@ class Node:
                 self.start(name, pod)
             if name not in self.ready:
                 self.probe(name, pod)
+        for pod in of_jobs:
+            self.finish(pod, pods.values())
         return len(self.ready)
+
+    def finish(self, pod, running):
+        """Runs the pod of a Job once, as soon as the pod is there that it wants to be beside."""
+        spec, uid = pod["spec"], pod["metadata"]["uid"]
+        (rule,) = spec["affinity"]["podAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"]
+        wanted = rule["labelSelector"]["matchLabels"].items()
+        if uid in self.finished or not any(wanted <= it["metadata"]["labels"].items() for it in running):
+            return
+        self.finished.add(uid)
+        (container,) = spec["containers"]
+        user = spec["securityContext"]
+        run(
+            "docker", "run", "--rm", "--network=none", f"--user={user['runAsUser']}:{user['runAsGroup']}", "--read-only",
+            *(f"--volume={self.source(pod, mount)}:{mount['mountPath']}" for mount in container["volumeMounts"]),
+            container["image"], *container["args"],
+        )
 
     def probe(self, name, pod):
         port = pod["spec"]["containers"][0]["readinessProbe"]["grpc"]["port"]

@@ -4,7 +4,7 @@ import shutil
 from pathlib import Path
 
 from control import run
-from render import CHART, Release
+from render import CHART, OF_RELEASED, Release
 
 COMMIT = "7c10ea0"
 CASES = {
@@ -23,9 +23,13 @@ CASES = {
 }
 
 
-def with_new_hook(release):
-    """The preStop hook uses the flag that the manual shows."""
+def with_upgrade_steps(release):
+    """The preStop hook uses the flag that the manual shows, and an open cluster says that its network is trusted."""
     release.container["lifecycle"]["preStop"]["exec"]["command"][-1] = "--require-spare=3600s"
+    variables = release.container["env"]
+    after = [it["name"] for it in variables].index("FTQUEUE_CLUSTER_KEY_FILE") + 1
+    variables.insert(after, {"name": "FTQUEUE_TRUSTED_NETWORK", "value": "true"})
+    del release.only("ConfigMap")["data"]["FTQUEUE_JOIN"]
     return release
 
 
@@ -44,9 +48,9 @@ def check(checks, folder):
     shutil.copy(old / "values.yaml", reused)
 
     for what, values in CASES.items():
-        expected = with_new_hook(Release(values, chart=old)).objects
+        expected = with_upgrade_steps(Release(values, chart=old, least=OF_RELEASED)).objects
         for how, chart in [("given again", CHART), ("reused", reused)]:
-            checks.equal(f"{what}, {how}: the objects are the same", Release(values, chart=chart).objects, expected)
+            checks.equal(f"{what}, {how}: the objects are the same", Release(values, chart=chart, is_upgrade=True).objects, expected)
 
     new = {
         "http": {"enabled": True}, "ipv6": True, "serviceAccount": {"create": True}, "resources": {"limits": {"cpu": 1}},

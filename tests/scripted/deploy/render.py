@@ -6,11 +6,14 @@ import yaml
 from control import run
 
 CHART = "deploy/helm/ftqueue"
-LEAST = "--set=image.repository=ftqueue,clusterKeySecret=key"
+# The released chart does not know `trustedNetwork`.
+OF_RELEASED = "--set=image.repository=ftqueue,clusterKeySecret=key"
+LEAST = f"{OF_RELEASED},trustedNetwork=true"
 
 
-def template(values, chart=CHART, release="ftqueue", check=True):
-    return run("helm", "template", release, chart, "--namespace=jobs", LEAST, "--values=-", text=json.dumps(values), check=check)
+def template(values, chart=CHART, release="ftqueue", check=True, least=LEAST, is_upgrade=False):
+    flags = ["--namespace=jobs", least, f"--is-upgrade={is_upgrade}", "--values=-"]
+    return run("helm", "template", release, chart, *flags, text=json.dumps(values), check=check)
 
 
 class Release:

@@ -45,7 +45,7 @@ def same_program(checks, release):
 
 
 def chart(checks, release):
-    values = ["--set", "image.repository=ftqueue,clusterKeySecret=key"]
+    values = ["--set", "image.repository=ftqueue,clusterKeySecret=key,trustedNetwork=true"]
     run("helm", "lint", "--strict", release.chart, *values)
     images = set(re.findall(r'image: "(.*)"', run("helm", "template", "ftqueue", release.chart, *values)))
     checks.equal("the chart names the image", images, {f"ftqueue:{release.version}"})

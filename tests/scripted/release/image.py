@@ -15,11 +15,12 @@ def job(checks, release):
         loaded = run("docker", "load", "--input", release.image)
         if not checks.true("the archive has the chart's tag", f"Loaded image: {tag}\n" in loaded, loaded):
             return
-        flags = ["--network=none", "--pull=never", "--env=FTQUEUE_ENDPOINTS=127.0.0.1:7000"]
+        flags = ["--network=none", "--pull=never", "--env=FTQUEUE_ENDPOINTS=127.0.0.1:7000", "--env=FTQUEUE_TRUSTED_NETWORK=true"]
         container = run("docker", "create", *flags, tag, "serve", "--id=0", "--cluster=0=127.0.0.1:7100").strip()
         cleanup.callback(run, "docker", "rm", "--force", "--volumes", container)
         run("docker", "start", container)
         program = ["docker", "exec", container, "/ftqueue"]
+        run(*program, "init")
         wait_until(lambda: attempt("docker", "logs", container), lambda: attempt(*program, "health").returncode == 0)
         finish_job(checks, "image", "/ftqueue", lambda *arguments: [*program, *arguments])
         run("docker", "cp", f"{container}:/ftqueue", "from-image")

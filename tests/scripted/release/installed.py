@@ -62,6 +62,7 @@ def configure(release, machines):
         shutil.copytree("certs", machine.root / "certs")
         machine.run("cd /certs\n" + release.block("systemctl enable").replace("FTQUEUE_ID=0", f"FTQUEUE_ID={machine.id}"))
         machine.asked_of_systemd()
+    machines[0].run(release.block("ftqueue init").replace("sudo -u ftqueue", "setpriv --reuid=ftqueue --regid=ftqueue --clear-groups"))
 
 
 def upgrade_and_purge(checks, release, machine):

@@ -167,6 +167,10 @@ pub(crate) struct Options {
     pub(crate) differs: Option<usize>,
     /// Which replicas start with `--wait-for-all`.
     pub(crate) wait_for_all: Vec<usize>,
+    /// How long a replica waits after a start for the members of its last view.
+    pub(crate) start_wait: u64,
+    /// Whether a careless operator runs `init` for every empty disk, and not only once for replica 0.
+    pub(crate) inits_all: bool,
     /// Which replicas run the release before: they know only its operations.
     pub(crate) not_upgraded: Vec<usize>,
 }
@@ -284,6 +288,8 @@ impl Options {
             group_rates: false,
             keeping: Keeping::ample(replicas),
             wait_for_all: Vec::new(),
+            start_wait: 3 * SECOND,
+            inits_all: seed.is_multiple_of(3),
             not_upgraded: Vec::new(),
         };
         let options = stalls
@@ -429,6 +435,8 @@ impl Options {
             group_rates: false,
             keeping: Keeping::ample(replicas),
             wait_for_all: Vec::new(),
+            start_wait: 30 * SECOND,
+            inits_all: true,
             not_upgraded: Vec::new(),
         }
     }

@@ -19,7 +19,8 @@ pub(super) struct Machine {
     pub(super) port: u16,
     /// Its command line. It has no addresses in runs whose list never changes.
     pub(super) list: List,
-    pub(super) joins: bool,
+    /// Whether it makes a new cluster if all disks are new.
+    pub(super) inits: bool,
     /// The machine and port to which it sends for each id.
     routes: [Option<(usize, u16)>; MAX_SLOTS],
     /// Whether it was never used, or is destroyed.
@@ -43,7 +44,7 @@ impl Machine {
             id: id_of(index),
             port: FIRST_PORT,
             list: first.collect(),
-            joins: false,
+            inits: index == 0 || options.inits_all,
             routes: std::array::from_fn(|id| Some((id, FIRST_PORT))),
             is_spare: !counts,
             counts,

@@ -277,7 +277,8 @@ pub(super) fn new_replica(
         None => Config::new(machine.id, options.replicas),
     };
     let mut config = config.expect("valid options");
-    config.joins = machine.joins;
+    config.inits = machine.inits;
+    config.start_wait = Duration::from_nanos(options.start_wait);
     config.waits_for_all = options.wait_for_all.contains(&index);
     config.planted = planted;
     if options.not_upgraded.contains(&index) {

@@ -91,7 +91,7 @@ impl World {
             } else if !self.list.seen.is_first() && self.list.random.per_mille(300) {
                 // The command line only says where to look, so it can be changed before the cluster is.
                 let machine = &mut self.nodes[index].machine;
-                machine.joins |= machine.list != list;
+                machine.inits &= machine.list == list;
                 machine.list.clone_from(&list);
             }
         }
@@ -167,12 +167,12 @@ impl World {
         Some(list)
     }
 
-    /// A new machine, to be started with `--join`.
+    /// A new machine, which waits to be added.
     fn set_up(&mut self, index: usize, id: ReplicaId, port: u16, list: List) {
         let node = &mut self.nodes[index];
         *node = Node::new(index, &self.options, self.planted, &mut self.list.random);
         let machine = &mut node.machine;
-        (machine.id, machine.port, machine.list, machine.joins) = (id, port, list, true);
+        (machine.id, machine.port, machine.list, machine.inits) = (id, port, list, false);
         (machine.is_spare, machine.counts, node.gone) = (false, false, false);
         self.spy.forget_incarnation(index, id);
     }
@@ -231,21 +231,25 @@ impl World {
 
     /// A machine's disk is empty. Its incarnation file went with it, and the operator may give it another command line.
     pub(super) fn note_wiped(&mut self, index: usize) {
-        if self.options.changes_from.is_none() || self.ledger.last() == 0 {
+        if self.ledger.last() == 0 {
+            return;
+        }
+        self.nodes[index].machine.inits &= self.options.inits_all;
+        if self.options.changes_from.is_none() {
             return;
         }
         let (node, seen) = (&mut self.nodes[index], &self.list.seen);
         node.incarnation.0 = node.incarnation.within_generation();
         self.spy.forget_incarnation(index, node.machine.id);
-        // If all machines of the first start were empty and none joined, they would make a new cluster.
-        node.machine.joins |= index == 0 || self.list.random.per_mille(500);
+        // If all machines of the first start were empty and had `init` again, they would make a new cluster.
+        node.machine.inits &= index != 0 && !self.list.random.per_mille(500);
         let own = address_of(index, node.machine.port);
         if seen.in_force
             && address_in(&seen.slots, node.machine.id) == Some(&own)
             && self.list.random.per_mille(500)
         {
             node.machine.list.clone_from(&seen.slots);
-            node.machine.joins = true;
+            node.machine.inits = false;
         }
     }
 

@@ -106,7 +106,7 @@ async fn replace(site: &mut Site) -> Duration {
     replicas.iter_mut().for_each(|replica| replica.members.clone_from(&list));
     site.caps.push(site.caps[2]);
     site.peaks.push(0);
-    site.settings.push(("FTQUEUE_JOIN", "true"));
+    site.cluster.replicas[3].inits = false;
 
     let begun = Instant::now();
     site.start(3);

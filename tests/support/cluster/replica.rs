@@ -34,6 +34,8 @@ pub(crate) struct Replica {
     pub(crate) data: PathBuf,
     /// Where its log is written.
     pub(crate) log_file: PathBuf,
+    /// Whether `ftqueue init` comes before its next start, if its directory is empty then.
+    pub(crate) inits: bool,
     process: Option<Owned>,
 }
 
@@ -48,6 +50,7 @@ impl Replica {
             grpc: loopback(grpc),
             data: folder.join(format!("r{id}")),
             log_file: folder.join(format!("r{id}.log")),
+            inits: id == 0,
             process: None,
         }
     }
@@ -82,8 +85,18 @@ impl Replica {
 
     /// Starts the process by this command, whose log goes where it says.
     pub(crate) fn run(&mut self, mut command: Command) {
+        let is_empty = !self.data.read_dir().is_ok_and(|mut files| files.next().is_some());
+        if std::mem::take(&mut self.inits) && is_empty {
+            self.init();
+        }
         let process = Owned(command.spawn().unwrap());
         assert!(self.process.replace(process).is_none(), "it was running");
+    }
+
+    /// Lets it make a new cluster.
+    pub(crate) fn init(&self) {
+        let ran = ftqueue().args(["init", "--data"]).arg(&self.data).output().unwrap();
+        assert!(ran.status.success(), "{ran:?}");
     }
 
     /// The command that runs this replica.

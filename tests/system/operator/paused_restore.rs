@@ -1,4 +1,4 @@
-//! `ftqueue restore --paused`, and `ftqueue resume --restored`.
+//! `ftqueue restore`, and `ftqueue resume --restored`.
 
 use std::path::Path;
 
@@ -32,7 +32,7 @@ async fn restore_paused(backup: &Path) -> Cluster {
         for replica in &mut cluster.replicas {
             let (file, id, data) = (backup.display(), replica.id, replica.data.display());
             let line =
-                format!("restore {file} --id {id} --data {data} --cluster-name after --paused");
+                format!("restore {file} --id {id} --data {data} --cluster-name after");
             let ran = run(&words(&line));
             assert!(ran.exit == 0 && ran.out.contains("resume --restored"), "{ran:?}");
             replica.start_with(&[("FTQUEUE_CLUSTER_NAME", "after")]);

@@ -18,6 +18,8 @@ const STEPS: &str = "\
 ftqueue check-history: --max-wait
 ftqueue publish: --scoped
 ftqueue purge: --with-dead-letters
+ftqueue restore: --paused
+ftqueue serve: --join FTQUEUE_JOIN
 ftqueue set: --private-results --no-private-results
 proto IfUnknown: *
 proto Policy: private_results=17:Bool

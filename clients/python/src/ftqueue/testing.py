@@ -61,6 +61,8 @@ class Cluster:
             self.endpoints = [self._reserve_tcp_port() for _ in range(self._size)]
             self._ring = [self._reserve_udp_port() for _ in range(self._size)]
             self._prepare_secrets()
+            init = [self.program, "init", "--data", str(self.folder / "replica-0")]
+            subprocess.run(init, capture_output=True, env=_without_settings(), check=False)
             for replica in range(self._size):
                 self.start(replica)
             self.wait()

@@ -9,7 +9,7 @@ import { Merger } from "./merge.js";
 import { type Name, Names, newName } from "./names.js";
 import { RELEASE, ReleaseCheck } from "./release.js";
 import { Replicas } from "./replicas.js";
-import { type ClientOptions, type Settings, settingsOf, warnOfPlainToken } from "./settings.js";
+import { type ClientOptions, type Settings, settingsOf } from "./settings.js";
 import { Unanswered } from "./unanswered.js";
 
 // A shorter try would usually fail, and only add load.
@@ -46,7 +46,6 @@ export class Client implements Caller {
 
   constructor(options: ClientOptions = {}) {
     this.#replicas = new Replicas(settingsOf(options));
-    warnOfPlainToken(this.settings);
   }
 
   /** @internal */

@@ -1,6 +1,5 @@
 import { readFileSync, statSync } from "node:fs";
 import { resolve } from "node:path";
-import { isMainThread } from "node:worker_threads";
 import { type Duration, millis } from "../time.js";
 
 /** Files are read again for each connection. An empty text overrides a variable. */
@@ -19,7 +18,7 @@ export interface ClientOptions {
   tlsCert?: string;
   /** The file with its key. Default: FTQUEUE_CLIENT_KEY. */
   tlsKey?: string;
-  /** Without `tlsCa` it is sent unencrypted. Default: FTQUEUE_TOKEN. */
+  /** Another machine gets it only with `tlsCa`, or FTQUEUE_TRUSTED_NETWORK=true. Default: FTQUEUE_TOKEN. */
   token?: string;
   /** The file with the token. It takes precedence. Default: FTQUEUE_TOKEN_FILE. */
   tokenFile?: string;
@@ -56,6 +55,12 @@ export function settingsOf(options: ClientOptions): Settings {
   // TLS was meant, so nothing must be sent without it.
   if (!settings.tlsCa && (settings.tlsName || settings.tlsCert)) throw new TypeError("tlsName and tlsCert need tlsCa");
   if (!settings.tlsCert !== !settings.tlsKey) throw new TypeError("tlsCert and tlsKey need each other");
+  const remote = settings.endpoints.find((endpoint) => !/^(localhost|127(\.\d+){3}|\[::1\]):/i.test(endpoint));
+  const isTrusted = settings.tlsCa || /^(1|true|yes|on)$/i.test(variable("TRUSTED_NETWORK"));
+  if (remote && !isTrusted && (settings.token || settings.tokenFile)) {
+    const cure = "set tlsCa or FTQUEUE_TLS_CA. If the network is trusted, set FTQUEUE_TRUSTED_NETWORK=true instead";
+    throw new TypeError(`the token would travel unencrypted to ${remote}: ${cure}`);
+  }
   try {
     // The first connection can come much later. A pipe is left alone, because reading it can block.
     if (settings.tokenFile && statSync(settings.tokenFile).isFile()) authorization(settings);
@@ -63,17 +68,6 @@ export function settingsOf(options: ClientOptions): Settings {
     // The first call reports it.
   }
   return settings;
-}
-
-let hasWarned = false;
-
-/** It is no refusal, because a service mesh can encrypt. */
-export function warnOfPlainToken({ endpoints, tlsCa, token, tokenFile }: Settings): void {
-  const remote = endpoints.find((endpoint) => !/^(localhost|127(\.\d+){3}|\[::1\]):/i.test(endpoint));
-  if (hasWarned || !isMainThread || tlsCa || !remote || !(token || tokenFile)) return;
-  hasWarned = true;
-  const message = `the token travels to ${remote} unencrypted: set tlsCa or FTQUEUE_TLS_CA, unless the network encrypts`;
-  process.emitWarning(message, { code: "FTQUEUE_PLAIN_TOKEN" });
 }
 
 /** In plain JavaScript, an unknown option would be ignored. */

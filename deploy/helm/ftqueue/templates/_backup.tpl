@@ -10,7 +10,7 @@ persistentVolumeClaim:
 {{- end -}}
 
 {{/*
-The start of the template of a pod that backs up or restores, up to the middle of its spec. It takes `root` and `name`.
+The start of the template of the pod of a Job, up to the middle of its spec. It takes `root` and `name`.
 The pod has a name label of its own, so that the Services, the budget and the PodMonitor do not take it for a replica.
 */}}
 {{- define "ftqueue.jobPod" -}}

@@ -6,6 +6,9 @@ metadata:
   {{- include "ftqueue.metadata" (dict "root" .) | nindent 2 }}
 data:
   FTQUEUE_CLUSTER: {{ include "ftqueue.list" . | quote }}
-  FTQUEUE_JOIN: {{ .Values.join | quote }}
+  {{- if .Values.holdUpgrade }}
+  # After a rollback, 0.6.0 would otherwise make a new cluster of empty volumes.
+  FTQUEUE_JOIN: "true"
+  {{- end }}
   # For commands that `kubectl exec` runs in a pod.
   FTQUEUE_ENDPOINTS: {{ include "ftqueue.endpoints" . | quote }}

@@ -3,16 +3,13 @@
 {{- range until (int .Values.replicas) -}}
 {{- $job := lookup "batch/v1" "Job" $.Release.Namespace (printf "%s-restore-%d" (include "ftqueue.name" $) .) -}}
 {{- if and $job (not ($job.status).succeeded) -}}
-{{- fail (printf "the Job %s is not complete: replicas with empty volumes would start an empty cluster" $job.metadata.name) -}}
+{{- fail (printf "the Job %s is not complete: its replica could not start" $job.metadata.name) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
 {{- if (.Values.backup).restore -}}
 {{- if .Release.IsUpgrade -}}
 {{- fail "backup.restore is only for `helm install`: an upgrade with it would stop all replicas. See docs/operations/kubernetes-maintenance.md" -}}
-{{- end -}}
-{{- if .Values.join -}}
-{{- fail "a restored cluster is a new one: set join=false" -}}
 {{- end -}}
 {{- $name := include "ftqueue.name" . -}}
 {{- range $id := until (int .Values.replicas) }}
@@ -46,9 +43,6 @@ spec:
             - --id={{ $id }}
             - --data=/data/replica
             - --cluster-name={{ $.Values.clusterName }}
-            {{- if $.Values.backup.restorePaused }}
-            - --paused
-            {{- end }}
           resources: {{- include "ftqueue.resources" $ | nindent 12 }}
           securityContext: {{- include "ftqueue.securityContext" $ | nindent 12 }}
           volumeMounts:

@@ -11,7 +11,7 @@ metadata:
   {{- include "ftqueue.metadata" (dict "root" . "annotations" .Values.statefulSetAnnotations) | nindent 2 }}
 spec:
   serviceName: {{ $name }}-pods
-  # During a restore, replicas would find their volumes empty and start a new cluster.
+  # A restore needs the volumes for itself.
   replicas: {{ if (.Values.backup).restore }}0{{ else }}{{ .Values.replicas }}{{ end }}
   # The first start needs all replicas, and none is ready before it. Upgrades still replace one pod at a time.
   podManagementPolicy: Parallel
@@ -74,6 +74,11 @@ spec:
             - { name: FTQUEUE_CLUSTER_KEY_FILE, value: /secrets/key/cluster.key }
             {{- if .Values.holdUpgrade }}
             - { name: FTQUEUE_HOLD_UPGRADE, value: "true" }
+            {{- end }}
+            {{- if .Values.trustedNetwork }}
+            - { name: FTQUEUE_TRUSTED_NETWORK, value: "true" }
+            {{- else if not (and .Values.tlsSecret .Values.callersSecret) }}
+            {{- fail "set tlsSecret and callersSecret: see docs/operations/kubernetes.md. Or set trustedNetwork=true, if every pod that reaches the replicas is trusted" }}
             {{- end }}
             {{- if .Values.tlsSecret }}
             - { name: FTQUEUE_TLS_CERT, value: /secrets/tls/tls.crt }

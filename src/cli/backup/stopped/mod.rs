@@ -118,6 +118,7 @@ fn write(arguments: &StoppedArguments, out: &mut dyn Write) -> Result<Report, No
     let (queues, items) = state.counts();
     let header = BackupHeader {
         cluster: source.owner.cluster.clone(),
+        cluster_id: state.cluster_id(),
         replica: source.owner.replica,
         unix_milliseconds: unix_milliseconds(),
         sequence: state.sequence(),

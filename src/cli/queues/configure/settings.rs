@@ -253,7 +253,7 @@ pub(crate) async fn pause(arguments: PauseArguments) -> io::Result<Exit> {
 #[command(after_help = "\
 --prefix resumes all its queues, also those that were paused one by one.
 
---restored ends the pause of `ftqueue restore --paused`, and any other pause that is an override. Queues that were paused in the \
+--restored ends the pause of `ftqueue restore`, and any other pause that is an override. Queues that were paused in the \
 backup stay paused, and so do those that you have paused since without an override. Without NAME or --prefix, it takes all queues. \
 With NAME, it also ends an override that the backup had.
 
@@ -263,7 +263,7 @@ Examples:
   ftqueue resume --restored")]
 #[command(mut_arg("name", |name| name.required_unless_present("restored")))]
 pub(crate) struct ResumeArguments {
-    /// Resume the queues that `ftqueue restore --paused` has paused
+    /// Resume the queues that `ftqueue restore` has paused
     #[arg(long)]
     restored: bool,
 

@@ -91,6 +91,8 @@ pub struct Service {
     key_window: KeyWindow,
     /// The level to which this replica has asked to raise the state.
     asked_level: Level,
+    /// The id that it offers the cluster, until it has done so.
+    unsent_id: Option<u64>,
     /// Since when a majority could raise the state to a level that is served.
     unrisen_since: Option<Instant>,
     /// Whether it has sent a level and a limit ahead of its first calls.
@@ -113,8 +115,8 @@ pub(crate) struct Refused {
 }
 
 impl Service {
-    /// A service without queues or calls.
-    pub(crate) fn new(config: &Config, me: Member) -> Self {
+    /// A service without queues or calls. `seed` is random, for the id of a cluster that has none.
+    pub(crate) fn new(config: &Config, me: Member, seed: u64) -> Self {
         Self {
             config: config.clone(),
             me,
@@ -131,6 +133,7 @@ impl Service {
             voter: Voter::default(),
             key_window: KeyWindow::default(),
             asked_level: Level::default(),
+            unsent_id: Some(seed | 1),
             unrisen_since: None,
             has_opened: false,
             refused: Refused::default(),

@@ -31,7 +31,19 @@ impl Service {
                 self.raise_without_absent(cluster);
             }
         }
+        self.offer_id(cluster);
         self.send_first_limit(cluster, now);
+    }
+
+    /// Follows the rise, and goes ahead of the first calls. Of all offers, the first in the order counts.
+    fn offer_id(&mut self, cluster: &impl Cluster) {
+        let is_due = self.reached_level() >= Level::V0_7 && self.state.queues.cluster_id() == 0;
+        if let Some(id) = self.unsent_id.take_if(|_| is_due && cluster.is_caught_up()) {
+            // A test server counts its leases from 1, so that each run of a test is the same.
+            let now = self.me.incarnation.within_generation();
+            let now = if self.test_clock.is_some() { 0 } else { now };
+            self.calls.unsent.add_internal(InternalOp::Identify { id, now });
+        }
     }
 
     /// Raises the level to what all replicas have told.

@@ -36,11 +36,13 @@ pub enum Reason {
     NoView,
     /// It delivered what the others did not.
     Diverged,
+    /// It and another replica were restored from different backups.
+    OtherBackup,
     /// The same operations gave it another state than a majority has.
     StateDiffers,
     /// Another process has its id.
     IdInUse,
-    /// It was started to join a cluster, and waits to be added to the list.
+    /// Its directory is empty, and it waits for a new cluster, or to be added to the list of one.
     Joining,
     /// It no longer belongs to the cluster.
     Removed,
@@ -62,6 +64,7 @@ impl Reason {
             Self::CatchingUp => "CATCHING_UP",
             Self::NoView => "NO_VIEW",
             Self::Diverged => "DIVERGED",
+            Self::OtherBackup => "OTHER_BACKUP",
             Self::StateDiffers => "STATE_DIFFERS",
             Self::IdInUse => "ID_IN_USE",
             Self::Joining => "JOINING",

@@ -248,6 +248,11 @@ pub enum Chunk {
         /// Of each replica of which something is known, in id order; at most `MAX_SLOTS`.
         incarnations: Vec<Known>,
     },
+    /// "No view was formed without my knowledge, so you need not wait for the others." Only from level 6 on.
+    Vouch {
+        /// The receiver's.
+        incarnation: Incarnation,
+    },
     /// "My disk is new, and these are the disks that I have heard of."
     NewDisks {
         /// By replica, the sender's own included; 1 to `MAX_SLOTS`, 0 for one that is not known.

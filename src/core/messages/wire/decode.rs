@@ -11,6 +11,7 @@ use super::encode::{
     FRAGMENT, FRAGMENT_NACK, GARBAGE, GARBAGE_REQUEST, HEARTBEAT, INQUIRY, KNOWN, NACK, NEW_DISKS,
     NEW_VIEW, NEW_VIEW_WITH_VOTERS, NO_BODY, NO_PERCENT, PASSIVE, PREPARE, PROMISE,
     PROMISE_WITH_VOTERS, RECOVER, RECOVERY, RECOVERY_WITH_VOTERS, SEQUENCE, SLOWNESS, SUMMARY,
+    VOUCH,
 };
 use super::limits::{
     MAX_ASKED, MAX_BOUNDARIES, MAX_CHUNKS, MAX_NAMES, MAX_NUMBER, MAX_PAYLOAD, MAX_RANGES,
@@ -116,6 +117,7 @@ impl<'a> Decoder<'a> {
                 disks => Ok(Chunk::NewDisks { disks }),
             },
             FORMATTED => Ok(Chunk::Formatted { disks: self.disks()? }),
+            VOUCH => Ok(Chunk::Vouch { incarnation: self.incarnation()? }),
             RECOVER => Ok(Chunk::Recover),
             tag @ (RECOVERY | RECOVERY_WITH_VOTERS) => {
                 let (last_view, last) = (self.view_number()?, Seq(self.number()?));

@@ -47,6 +47,7 @@ pub(super) const RECOVERY_WITH_VOTERS: u8 = 36;
 // These need level 5. `PASSIVE` and a set of members can precede either form of NEWVIEW.
 pub(super) const SLOWNESS: u8 = 37;
 pub(super) const PASSIVE: u8 = 38;
+pub(super) const VOUCH: u8 = 39;
 
 /// Stands for no percentage.
 pub(super) const NO_PERCENT: u8 = 255;
@@ -138,6 +139,10 @@ pub(super) fn chunk(chunk: &Chunk, out: &mut Vec<u8>) {
             assert!(disks.len() <= MAX_SLOTS, "{} disks", disks.len());
             writer.u8(FORMATTED);
             encode_disks(disks, writer);
+        }
+        Chunk::Vouch { incarnation } => {
+            writer.u8(VOUCH);
+            writer.varint(incarnation.0);
         }
         Chunk::Recover => writer.u8(RECOVER),
         Chunk::Recovery { last_view, last, fences, voters } => {

@@ -54,8 +54,7 @@ impl fmt::Display for ExitReason {
             Self::OtherCluster => write!(
                 f,
                 "its disk belongs to another cluster of the same name. If the others began on empty directories by mistake, \
-                 stop all replicas, and start each on its earlier directory. Otherwise start this one with an empty data directory \
-                 and --join"
+                 stop all replicas, and start each on its earlier directory. Otherwise start this one with an empty data directory"
             ),
         }
     }

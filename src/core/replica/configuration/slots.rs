@@ -125,9 +125,8 @@ impl Replica {
     }
 
     /// Whether an empty disk counts as lost, not as new: the cluster exists already (A8).
-    pub(in crate::core::replica) fn is_joining(&self) -> bool {
-        self.config.joins
-            || self.has_gaps_in_list()
+    pub(crate) fn is_joining(&self) -> bool {
+        self.has_gaps_in_list()
             || self.me.incarnation.generation() > 0
             || !self.configuration().is_first()
     }
@@ -146,9 +145,9 @@ impl Replica {
             && (was_added || self.own_disk.first_disks().is_empty() && is_wrong())
     }
 
-    /// Whether it is joining, and waits to be contacted. Until then its slot may belong to another machine.
+    /// Whether it has nothing, and waits to be contacted. Until then its slot may belong to another machine.
     pub(in crate::core::replica) fn awaits_slot(&self) -> bool {
-        let is_blank = self.config.joins && self.log.ordered_through().0 == 0 && !self.takes_part();
+        let is_blank = self.has_new_disk() && !self.config.inits;
         is_blank && !self.membership.slots.is_spoken_to || self.awaits_configuration()
     }
 

@@ -49,6 +49,9 @@ impl Replica {
         self.datagrams.paths.note_arrival(sender, bytes.len());
         self.forget_outdated_level(sender);
         self.own_disk.listen(&header, &datagram.chunks);
+        if self.peers.incarnation_of(sender.id) != Some(sender.incarnation) {
+            self.note_start_of_other(now);
+        }
         self.view_attention |= self.peers.on_datagram(now, &header);
         self.judge_view(now, &header);
         self.note_member(now, &header, effects);
@@ -169,6 +172,7 @@ impl Replica {
             Chunk::Attained(attained) => self.on_attained(sender, attained),
             Chunk::Endpoint(endpoint) => self.on_endpoint(from, endpoint),
             Chunk::Known { incarnations } => self.on_known(now, from, &incarnations, effects),
+            Chunk::Vouch { incarnation } => self.on_vouch(from, incarnation),
             Chunk::NewDisks { disks } => self.on_new_disks(now, from, disks),
             Chunk::Formatted { disks } => self.on_formatted(now, sender, disks, effects),
             Chunk::Recover => self.on_recover(sender, effects),

@@ -85,7 +85,7 @@ impl Replica {
     /// A datagram to another replica was refused. A single refusal may date from just before that replica started, so a
     /// heartbeat is sent at once to find out.
     pub(in crate::core::replica) fn on_refused(&mut self, now: Instant, replica: ReplicaId) {
-        self.view_attention |= self.peers.on_refused(replica);
+        self.view_attention |= self.peers.on_refused(now, replica);
         if !self.peers.is_refused(replica) {
             self.detector.hurry_heartbeat(now);
         }
@@ -135,6 +135,7 @@ struct Peer {
     last_heard: Instant,
     /// How many datagrams to it came back refused since it was heard.
     refusals: u32,
+    last_refused: Instant,
     /// The replicas that it says it hears; this one among them only if it hears this incarnation.
     hears: ReplicaSet,
     /// How far it says it has delivered.
@@ -265,7 +266,8 @@ impl Peers {
     }
 
     /// A datagram to a replica came back refused. Gives whether it now counts as evidence.
-    pub(crate) fn on_refused(&mut self, replica: ReplicaId) -> bool {
+    pub(crate) fn on_refused(&mut self, now: Instant, replica: ReplicaId) -> bool {
+        self.all[replica.index()].last_refused = now;
         let refusals = &mut self.all[replica.index()].refusals;
         *refusals = refusals.saturating_add(1);
         *refusals == REFUSALS
@@ -371,6 +373,18 @@ impl Peers {
         self.all[replica.index()].refusals >= REFUSALS
     }
 
+    /// Whether another replica was heard within `silence`, or its port has refused a datagram within `refusal`.
+    pub(crate) fn is_heard_or_down(
+        &self,
+        replica: ReplicaId,
+        now: Instant,
+        silence: Duration,
+        refusal: Duration,
+    ) -> bool {
+        let peer = &self.all[replica.index()];
+        peer.is_heard(now, silence) || peer.refusals > 0 && now.since(peer.last_refused) <= refusal
+    }
+
     /// Whether another replica said that it hears this replica, in this incarnation of both.
     pub(super) fn hears_me(&self, replica: ReplicaId) -> bool {
         self.all[replica.index()].hears.contains(self.me)
@@ -463,6 +477,7 @@ impl Peer {
             view_changed: now,
             last_heard: now,
             refusals: 0,
+            last_refused: now,
             hears: ReplicaSet::EMPTY,
             delivered: Seq(0),
             leaving: None,

@@ -1,6 +1,6 @@
 //! The first start of a cluster (docs/internals/protocol.md, D2). A new disk draws an id. Once all replicas have announced
-//! new disks, each records their ids and takes part. A replica that comes later with a new disk is told those ids. If its
-//! own is not among them, its earlier disk was lost.
+//! new disks, one that an operator has told to make a cluster records their ids and takes part. Any other replica with a new
+//! disk is told those ids. If its own is not among them, its earlier disk was lost.
 //!
 //! Each replica says which disks it has heard of, and proceeds only when all say the same. A replica that has proceeded with
 //! other disks never said that.
@@ -26,6 +26,11 @@ impl NewDisks {
 }
 
 impl Replica {
+    /// An operator has told this replica to make a new cluster. It does so only if the disks of all replicas are new.
+    pub(crate) fn allow_first_start(&mut self) {
+        self.config.inits = true;
+    }
+
     /// Gives a new disk its id. Proceeds once all replicas report the same disks.
     pub(super) fn watch_new_disk(&mut self, effects: &mut Vec<Effect>) {
         if self.own_disk.id.is_none() {
@@ -36,7 +41,7 @@ impl Replica {
             }
             return;
         }
-        if !self.own_disk_is_durable() {
+        if !self.own_disk_is_durable() || !self.config.inits {
             return;
         }
         let disks = self.new_disks();
@@ -73,22 +78,19 @@ impl Replica {
         from: ReplicaId,
         disks: Vec<DiskId>,
     ) {
-        if disks.len() != self.known().len() || !self.configuration().is_first() {
+        if !self.configuration().is_first() {
             return;
         }
-        if self.own_disk.state == DiskState::New {
+        if self.knows_of_start() {
+            let disks = self.own_disk.first_disks.clone();
+            self.outbox.for_one_once(from, Chunk::Formatted { disks });
+        } else if disks.len() == self.known().len() {
             let before = self.new_disks();
             self.own_disk.others_new.0[from.index()] = disks;
-            if self.new_disks() != before {
+            if self.own_disk.state == DiskState::New && self.new_disks() != before {
                 // The others are waiting for this replica's list.
                 self.detector.hurry_heartbeat(now);
             }
-        } else if self.knows_of_start() {
-            let disks = self.own_disk.first_disks.clone();
-            self.outbox.for_one_once(from, Chunk::Formatted { disks });
-        } else {
-            // The cluster may never have been started. This is kept only for the status text.
-            self.own_disk.others_new.0[from.index()] = disks;
         }
     }
 
@@ -135,6 +137,10 @@ impl Replica {
         let unknown = self.replicas().zip(self.new_disks()).filter(|(_, disk)| *disk == DiskId(0));
         let missing: Vec<_> = unknown.map(|(id, _)| id).collect();
         match missing.is_empty() {
+            true if !self.config.inits => {
+                "first start: all replicas are here, and one of them needs 'ftqueue init'"
+                    .to_owned()
+            }
             true => "first start: all replicas are here, and begin".to_owned(),
             false => {
                 format!("first start: waiting for {}, since all are needed", in_words(&missing))

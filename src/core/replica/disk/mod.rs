@@ -4,8 +4,8 @@
 //! own_disk      the disk's state: new, sound or lost
 //! first_start   all disks are new                                 NEWDISKS, FORMATTED
 //! old_copy      the others reveal that the disk is an old copy    KNOWN
+//! start_wait    those that may know that are waited for           VOUCH
 //! other_cluster the disk belongs to another cluster               FORMATTED
-//! wait_for_all  the start for a disk that may be one
 //! lost          it recovers from the others                       RECOVER, RECOVERY
 //! ```
 
@@ -14,14 +14,14 @@ mod lost;
 mod old_copy;
 mod other_cluster;
 mod own_disk;
-mod wait_for_all;
+mod start_wait;
 
 use self::first_start::NewDisks;
 use self::lost::Recovering;
 use self::old_copy::Heard;
 use self::other_cluster::Strangers;
 use self::own_disk::Began;
-use self::wait_for_all::WaitForAll;
+use self::start_wait::StartWait;
 use crate::core::messages::entry::DiskState;
 use crate::core::messages::wire::{Chunk, Header};
 use crate::model::types::{DiskId, Incarnation, Instant, ReplicaId, ReplicaSet, ViewNumber};
@@ -56,7 +56,7 @@ pub(crate) struct OwnDisk {
     full: bool,
     /// What the others said that they hold, in any view.
     heard: Heard,
-    wait_for_all: WaitForAll,
+    start_wait: StartWait,
 }
 
 impl OwnDisk {
@@ -95,7 +95,6 @@ impl OwnDisk {
     /// Notes what another replica says that it holds.
     pub(crate) fn listen(&mut self, header: &Header, chunks: &[Chunk]) {
         self.heard.listen(header, chunks);
-        self.wait_for_all.listen(header, chunks);
     }
 
     /// The highest view that another replica was heard to promise durably.

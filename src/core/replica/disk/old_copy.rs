@@ -91,6 +91,7 @@ impl Replica {
             if view == ViewNumber::NONE || self.peers.view_of(id) != view || unheard {
                 self.tell_first_disks(id);
                 self.outbox.for_one_once(id, Chunk::Known { incarnations: incarnations.clone() });
+                self.vouch_for(now, id);
             }
         }
     }
@@ -164,13 +165,14 @@ impl Replica {
         self.own_disk.checked_by.contains(id) || planted!(self, TrustOldCopy)
     }
 
-    /// Whether all other voters have done so, or have had the time for it.
+    /// Whether all other voters have done so, or have had the time for it. Those in `start_wait.rs` get longer.
     pub(in crate::core::replica) fn disk_is_checked(&self, now: Instant) -> bool {
         let all = self.quorum().all().iter().all(|id| id == self.me.id || self.disk_checked_by(id));
         let waited = |began: &Began| now.since(began.at) > self.config.silence;
         // What is left of a lost disk may not name all voters. They need time to send the configuration.
-        all && self.own_disk.state != DiskState::Accepted
-            || self.own_disk.began.as_ref().is_some_and(waited)
+        let has_listened = all && self.own_disk.state != DiskState::Accepted
+            || self.own_disk.began.as_ref().is_some_and(waited);
+        has_listened && (self.awaited_at_start(now) | self.of_other_backups(now)).is_empty()
     }
 }
 

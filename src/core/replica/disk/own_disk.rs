@@ -9,7 +9,7 @@ use crate::core::messages::event::{Effect, Reason};
 use crate::core::planted::planted;
 use crate::core::replica::Replica;
 use crate::core::replica::status::Status;
-use crate::model::types::{DiskId, Incarnation, Instant, Seq, ViewNumber};
+use crate::model::types::{DiskId, Incarnation, Instant, Seq, ViewNumber, in_words};
 
 /// How often a pause can restart the wait for the others' reports. A replica that pauses all the time must still take part.
 const MOST_STALLS: u8 = 8;
@@ -77,7 +77,6 @@ impl Replica {
             || planted!(self, LostDiskTakesPart) && self.own_disk.state == DiskState::Lost;
         sound
             && self.own_disk_is_durable()
-            && !self.waits_for_all()
             && !self.differs()
             && !self.datagrams.id_is_taken()
             && !self.is_shut_out()
@@ -119,8 +118,8 @@ impl Replica {
         if self.own_disk.began.is_none() {
             let end = (self.log.last_view(), self.log.ordered_through());
             self.own_disk.began = Some(Began { at: now, stalls: 0, promised: self.promised, end });
+            self.own_disk.start_wait.note_start(now);
         }
-        self.watch_wait_for_all();
         match self.own_disk.state {
             DiskState::Sound if self.new_generation().is_some() => {
                 self.lose_disk(now, "another machine may have had its place meanwhile", effects);
@@ -130,7 +129,7 @@ impl Replica {
                 self.set_disk(Record::Lost, effects)
             }
             DiskState::Lost if self.is_mute() => {}
-            DiskState::Lost if planted!(self, JoinAsNew) && self.config.joins => {
+            DiskState::Lost if planted!(self, JoinAsNew) && self.is_joining() => {
                 self.set_disk(Record::Recovered, effects);
                 self.own_disk.settled = true;
             }
@@ -154,12 +153,18 @@ impl Replica {
             return Some((Reason::IdInUse, why));
         }
         let rejected = self.describe_rejected(now);
+        let others: Vec<_> = self.of_other_backups(now).iter().collect();
         match self.own_disk.state {
-            _ if self.takes_part() => None,
-            _ if self.differs() => Some((Reason::StateDiffers, self.describe_difference())),
-            _ if self.waits_for_all() => {
-                Some((Reason::Starting, self.describe_wait_for_all() + &rejected))
+            _ if !others.is_empty() => {
+                let why = format!("its backup differs from that of {}", in_words(&others));
+                Some((Reason::OtherBackup, why))
             }
+            _ if self.takes_part() => {
+                let is_first = self.is_restored_and_unused();
+                let reason = if is_first { Reason::FirstStart } else { Reason::Starting };
+                Some((reason, self.describe_start_wait(now)? + &rejected))
+            }
+            _ if self.differs() => Some((Reason::StateDiffers, self.describe_difference())),
             DiskState::Sound | DiskState::Accepted => {
                 Some((Reason::Starting, "starting: its disk is being written".to_owned()))
             }

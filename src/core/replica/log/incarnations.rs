@@ -88,6 +88,12 @@ impl Incarnations {
         ReplicaSet::ANY.filter(|id| self.of(id).fence > Incarnation(0))
     }
 
+    /// The members of the last view that is known; none before the first.
+    pub(crate) fn last_members(&self) -> ReplicaSet {
+        let last = self.0.iter().map(|it| it.view).max().filter(|it| *it != ViewNumber::NONE);
+        ReplicaSet::ANY.filter(|id| Some(self.of(id).view) == last)
+    }
+
     /// The fences that there are, in id order.
     pub(crate) fn fences(&self) -> Vec<Member> {
         let all = self.each().map(|(id, it)| Member { id, incarnation: it.fence });

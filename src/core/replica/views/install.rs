@@ -30,7 +30,7 @@ impl Replica {
             || !view.passive.is_empty() && !view.quorum.voters.has_majority_in(view.active())
             || boundaries.last().is_some_and(|last| last.view >= view.number);
         // A joiner's list need not be that of the first start, so it cannot judge a view that names no voters.
-        let can_judge = new_view.names_voters || !self.is_joining();
+        let can_judge = new_view.names_voters || !(self.is_joining() || self.has_lost_disk());
         self.counters.impossible_views += u64::from(impossible && can_judge);
         impossible
     }

@@ -107,7 +107,7 @@ pub const FIFO_WINDOW: u32 = 300;
 /// How many unanswered tries a receive can name.
 pub const MAX_UNANSWERED: usize = 16;
 
-/// The annotation with which `restore --paused` marks a queue that an override had paused before.
+/// The annotation with which `restore` marks a queue that an override had paused before.
 pub(crate) const PAUSED_BEFORE: &str = "ftqueue-paused-before-restore";
 
 /// The annotation with the settings of a queue that some app declares: their names in the API, with a space between two.

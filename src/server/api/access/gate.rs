@@ -111,7 +111,7 @@ impl Gate {
     }
 
     /// Whether callers must say who they are.
-    pub(in crate::server::api) fn asks_who(&self) -> bool {
+    pub(crate) fn asks_who(&self) -> bool {
         self.callers.is_some() || self.client_ca.is_some()
     }
 

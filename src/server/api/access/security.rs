@@ -16,13 +16,11 @@ pub(crate) struct Security {
     pub keys: Option<Watched<Vec<String>>>,
     /// Whether gRPC, HTTP, SQS or the metrics are served beyond loopback.
     pub ports_exposed: bool,
-    /// Whether the ring listens beyond loopback.
-    pub ring_exposed: bool,
 }
 
 impl Security {
     /// The warning about the well-known key.
-    pub(crate) const NO_KEY: &str = "no cluster key is set: anyone who can reach this replica's UDP port can forge datagrams; see --cluster-key-file";
+    pub(crate) const NO_KEY: &str = "no cluster key is set: any program on this machine can forge datagrams; see --cluster-key-file";
 
     /// The fingerprint of the well-known key, if it is given as a key.
     pub(crate) const WELL_KNOWN: &str = "well-known";
@@ -62,8 +60,7 @@ impl Security {
     pub(crate) fn report(&self) -> proto::Security {
         let gate = &self.gate;
         let identity = gate.tls.as_ref().map(|tls| tls.identity.get());
-        let no_key = (self.ring_exposed && self.keys.is_none()).then_some(Self::NO_KEY);
-        let mut warnings: Vec<_> = self.exposures().chain(no_key).map(str::to_owned).collect();
+        let mut warnings: Vec<_> = self.exposures().map(str::to_owned).collect();
         warnings.extend(identity.iter().flat_map(|identity| identity.warnings()));
         if let Some(ca) = &gate.client_ca {
             warnings.extend(ca.get().dates.warnings());
@@ -94,17 +91,14 @@ mod tests {
     fn only_what_other_machines_can_reach_is_warned_of() {
         let flags = |security: &Security| {
             let warnings = security.report().warnings.join(" ");
-            ["--tls-cert", "--callers", "--cluster-key-file"].map(|flag| warnings.contains(flag))
+            ["--tls-cert", "--callers"].map(|flag| warnings.contains(flag))
         };
         let mut security = Security::default();
-        assert_eq!(flags(&security), [false; 3]);
+        assert_eq!(flags(&security), [false; 2]);
         security.ports_exposed = true;
-        assert_eq!(flags(&security), [true, true, false]);
-        security.ring_exposed = true;
-        assert_eq!(flags(&security), [true; 3]);
+        assert_eq!(flags(&security), [true; 2]);
         let callers = Some(Watched::fixed(Default::default()));
         security.gate = Arc::new(Gate { callers, ..Gate::default() });
-        security.keys = Some(Watched::fixed(Vec::new()));
-        assert_eq!(flags(&security), [true, false, false]);
+        assert_eq!(flags(&security), [true, false]);
     }
 }

@@ -30,7 +30,7 @@ impl<'a> Cluster<'a> {
         let answered = || voters.values().flatten().copied();
         let links = |one| answered().filter(|other| connected(one, other)).count();
         let hub = answered().rev().max_by_key(|status| (status.serving, links(status)))?;
-        // A voter with an empty disk and `--join` waits for a datagram, but may reject them all.
+        // A voter with an empty disk waits for a datagram, but may reject them all.
         let rejects =
             |it: &&StatusResponse| it.reason == "JOINING" && differing(&it.rejects).is_some();
         for status in told(answers).filter(rejects).filter(|it| !hears(hub, it.replica)) {
@@ -70,9 +70,12 @@ impl<'a> Cluster<'a> {
             ("DISK_STALLED", _) => Some(Trouble::DiskHangs),
             ("DIVERGED", _) => Some(Trouble::Diverged),
             ("STATE_DIFFERS", _) => Some(Trouble::StateDiffers),
+            ("OTHER_BACKUP", _) => Some(Trouble::OtherBackup),
             ("STARTING", _) if status.why_not.starts_with("--wait-for-all") => {
                 Some(Trouble::WaitsForAll)
             }
+            ("STARTING", _) if status.why_not.starts_with("it waits") => Some(Trouble::Waits),
+            ("FIRST_START", _) => Some(Trouble::New),
             (_, "recovering") => Some(Trouble::DiskLost),
             (_, "new") => Some(Trouble::New),
             // Where nobody serves it can do no more than wait for the others.

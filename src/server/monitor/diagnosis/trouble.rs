@@ -29,8 +29,12 @@ pub(super) enum Trouble {
     New,
     /// It has operations that the others lack.
     Diverged,
+    /// It and another one were restored from different backups.
+    OtherBackup,
     /// It was outvoted, and copies the state of the others.
     StateDiffers,
+    /// It has started, and waits a while for the members of its last view.
+    Waits,
     /// It was started with `--wait-for-all`, and still waits.
     WaitsForAll,
     /// It was not asked, and the others say that it cannot take part.
@@ -60,6 +64,8 @@ impl Trouble {
             Self::New => format!("{who} {is} new"),
             Self::Diverged => format!("{who} {has} operations that the others lack"),
             Self::StateDiffers => format!("{who} {is} replacing a state that differs"),
+            Self::OtherBackup => format!("{who} {has} another backup than the others"),
+            Self::Waits => format!("{who} {is} waiting up to 30 s for the others after a start"),
             Self::WaitsForAll => format!("{who} {is} waiting for all others (--wait-for-all)"),
             Self::Unable => format!("{who} {does} not take part"),
             Self::Behind => format!("{who} {is} catching up"),
@@ -99,9 +105,15 @@ impl Trouble {
             Self::Unable => {
                 Some(format!("ask {who} for the reason (with 'ftqueue status --endpoints')"))
             }
-            Self::DiskLost | Self::New | Self::StateDiffers | Self::WaitsForAll | Self::Behind => {
-                None
+            Self::OtherBackup => {
+                Some(format!("save the data directory of {who}, and start with an empty one"))
             }
+            Self::DiskLost
+            | Self::New
+            | Self::StateDiffers
+            | Self::Waits
+            | Self::WaitsForAll
+            | Self::Behind => None,
         }
     }
 }

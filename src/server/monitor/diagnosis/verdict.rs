@@ -10,8 +10,10 @@ use crate::model::text::shown_apart;
 use crate::net::proto::StatusResponse;
 
 const KIND: &str = "replicas";
-const AFTER_A_RESTORE: &str = "Right after a restore, this means that the replicas got different backups, or that only some got \
---paused. Compare what `restore` printed, save the directory of the replica that differs, and restore it like the others.";
+/// For replicas that all have nothing. Their mounts come first: a new cluster would take jobs, and hide the old ones.
+const ALL_EMPTY: &str = "If they have served before, their disks are lost or not mounted: check the mounts, and then see \
+'ftqueue recover --help'. For a new cluster, run 'ftqueue init' on one of them; the ids in --cluster must count from 0 without a \
+gap. Otherwise say with --endpoints where the cluster is.";
 
 fn critical(headline: impl Into<String>, advice: impl Into<String>) -> Finding {
     Finding::new(Severity::Critical, KIND, headline, advice)
@@ -133,14 +135,12 @@ fn same_id(answers: &[Answer]) -> Option<Finding> {
 fn no_voter(answers: &[Answer]) -> Finding {
     let or_say = "or say with --endpoints where the cluster is.";
     match answers {
-        [(_, Ok(status))] => does_not_serve(status).and([
-            "It waits to be added, or was removed. Ask a replica of the cluster, such as with 'ftqueue status --endpoints'.",
-        ]),
+        [(_, Ok(status))] => does_not_serve(status)
+            .and(["If a cluster runs without it, ask that with 'ftqueue status --endpoints'."]),
         [(at, _)] => critical(format!("No replica answers at {at}"), format!("Start it, {or_say}")),
-        _ if told(answers).next().is_some() => critical(
-            "Only replicas answer that wait to be added, or were removed",
-            "Say with --endpoints where the cluster is. If these have served before, their disks are lost or not mounted: check the mounts, and then see 'ftqueue recover --help'. A new cluster needs empty directories. A new or restored one starts only without --join, and if the ids in --cluster count from 0 without a gap.",
-        ),
+        _ if told(answers).next().is_some() => {
+            critical("The replicas that answer belong to no cluster", ALL_EMPTY)
+        }
         _ => critical("No replica answers", format!("Start them, {or_say}")),
     }
 }
@@ -183,6 +183,13 @@ fn stands_still(cluster: &Cluster<'_>, troubles: &Troubles) -> Finding {
     let (replicas, majority) = (cluster.told.len(), cluster.majority());
     let able = replicas - troubles.replicas();
     let (lost, new) = (troubles.count(Trouble::DiskLost), troubles.count(Trouble::New));
+    if troubles.count(Trouble::OtherBackup) > 0 {
+        return critical(
+            "The replicas were restored from different backups; no call is answered",
+            "Compare the checksums that `restore` printed. Stop the replicas that have the wrong backup, empty their data \
+             directories, and restore the right one there.",
+        );
+    }
     if new > 0 && lost + able == 0 {
         return first_start(replicas, &troubles.clone().without(Trouble::New));
     }
@@ -200,8 +207,7 @@ fn stands_still(cluster: &Cluster<'_>, troubles: &Troubles) -> Finding {
             "The replicas have different operations; no call is answered",
             "Any of them can be the one that differs, so empty no directory. If calls were answered until one started, stop \
              that one. Otherwise a majority that agrees can begin by itself within a minute. If none does, see 'ftqueue recover --help'.",
-        )
-        .and([AFTER_A_RESTORE]);
+        );
     }
     let needed = majority.saturating_sub(able);
     let remedy = troubles.remedy().map(|(remedy, helps)| match needed {
@@ -216,8 +222,7 @@ fn stands_still(cluster: &Cluster<'_>, troubles: &Troubles) -> Finding {
         (0, false) if troubles.is_empty() => critical(agreeing, ask_again),
         (0, false) => critical(matter, format!("{agreeing}. {ask_again}")),
         (_, false) => critical(format!("{matter}; no call is answered"), "")
-            .and(remedy)
-            .and((troubles.count(Trouble::Diverged) > 0).then_some(AFTER_A_RESTORE)),
+            .and(remedy),
         (0, true) => does_not_serve(cluster.hub)
             .and((!troubles.is_empty()).then(|| format!("{matter}.")))
             .and(remedy)

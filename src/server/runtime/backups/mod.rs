@@ -231,6 +231,7 @@ fn header_of(source: &Source, state: &Queues) -> BackupHeader {
     let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     BackupHeader {
         cluster: source.owner.cluster.clone(),
+        cluster_id: state.cluster_id(),
         replica: source.owner.replica,
         unix_milliseconds: u64::try_from(since_1970.as_millis()).unwrap_or(u64::MAX),
         sequence: state.sequence(),

@@ -167,6 +167,7 @@ impl EventLoop {
                 self.replica.rekey(&key);
                 self.recipe.key = *key;
             }
+            Some(Query::Init) => self.replica.allow_first_start(),
             Some(Query::GiveBack(leases)) => {
                 self.replica.handle(self.clock.now(), Event::Unheard { leases }, &mut self.effects);
             }

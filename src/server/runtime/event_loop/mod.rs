@@ -6,7 +6,6 @@ mod effects;
 mod failure;
 mod intake;
 
-use std::net::IpAddr;
 use std::sync::atomic::Ordering::Relaxed;
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -99,11 +98,6 @@ pub(crate) struct EventLoop {
 }
 
 impl EventLoop {
-    /// The address at which the ring listens.
-    pub(crate) fn address(&self) -> IpAddr {
-        self.socket.local().ip()
-    }
-
     /// Runs until a stop was requested, the open calls are answered or abandoned, and the replica has left its view or
     /// cannot.
     ///

@@ -34,6 +34,7 @@ pub(crate) struct Model {
     last_id: QueueId,
     highest_item: u64,
     leases: u64,
+    has_id: bool,
     clock: u64,
     /// Whether a call of `Queues` came: from the first one on callers see ids.
     has_worked: bool,
@@ -301,6 +302,11 @@ impl Model {
             InternalOp::InUse { queue } => self.note_use(*queue),
             InternalOp::Raise { level } => {
                 self.level = self.level.max(*level);
+            }
+            InternalOp::Identify { now, .. } => {
+                if !std::mem::replace(&mut self.has_id, true) && self.leases == 0 {
+                    self.leases = now * 1_024;
+                }
             }
             InternalOp::RefillGroup { group, batch, count } => {
                 if let Some(line) = self.queues.get_mut(&batch.queue) {

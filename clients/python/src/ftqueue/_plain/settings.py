@@ -1,7 +1,6 @@
 """A client's endpoints, timeouts and credentials."""
 
 import contextlib
-import functools
 import ipaddress
 import os
 import re
@@ -37,7 +36,7 @@ class ClientOptions(TypedDict, total=False):
     tls_key: File | None
     """Its private key. Default: FTQUEUE_CLIENT_KEY."""
     token: str | None
-    """The caller's token. Without `tls_ca` it is sent unencrypted. Default: FTQUEUE_TOKEN."""
+    """The caller's token. Another machine gets it only with `tls_ca`, or FTQUEUE_TRUSTED_NETWORK=true. Default: FTQUEUE_TOKEN."""
     token_file: File | None
     """The file with the token. Default: FTQUEUE_TOKEN_FILE."""
 
@@ -98,14 +97,11 @@ class Settings:
             raise ValueError("give token or token_file, not both")
         if self.token:
             bearer(self.token, "token")
-        if (self.token or self.token_file) and not self.tls_ca:
-            _warn_of_plain_token(", ".join(each for each in self.endpoints if not _is_loopback(each)))
-
-
-@functools.lru_cache(100)
-def _warn_of_plain_token(endpoints: str) -> None:
-    if endpoints:
-        log.warning("the token travels unencrypted to %s: set tls_ca or FTQUEUE_TLS_CA to use TLS", endpoints)
+        is_trusted = (_variable("TRUSTED_NETWORK") or "").lower() in ("1", "true", "yes", "on")
+        is_exposed = (self.token or self.token_file) and not self.tls_ca and not is_trusted
+        if is_exposed and (remote := [each for each in self.endpoints if not _is_loopback(each)]):
+            cure = "set tls_ca or FTQUEUE_TLS_CA. If the network is trusted, set FTQUEUE_TRUSTED_NETWORK=true instead"
+            raise ValueError(f"the token would travel unencrypted to {remote[0]}: {cure}")
 
 
 def _is_loopback(endpoint: str) -> bool:

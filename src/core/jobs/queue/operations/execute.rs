@@ -250,6 +250,7 @@ impl Queues {
             }
             InternalOp::InUse { queue } => self.note_use(*queue),
             InternalOp::Compare(_) => {}
+            InternalOp::Identify { id, now } => self.identify(*id, *now),
             InternalOp::Raise { level } => {
                 let was_frozen = self.is_frozen();
                 self.level = self.level.max(*level);

@@ -18,7 +18,7 @@
 //! moves          items that go to another queue
 //! letters        when dead items go to their dead-letter queue
 //! manage         settings, removals and keys
-//! pause_all      a restored cluster that begins paused
+//! restored       how a restored cluster begins
 //! labelled       the seven calls for integers
 //! listing        the calls that only look
 //! schedules      schedules, and their firing
@@ -44,9 +44,9 @@ mod manage;
 pub(super) mod moves;
 mod new_items;
 mod parents;
-mod pause_all;
 mod publish;
 mod refills;
+mod restored;
 mod results;
 mod save;
 pub(super) mod schedules;

@@ -5,6 +5,7 @@
 //!             | new queues' first item id | least item id | uploads | has worked | level, from 2 on
 //!             | memory and last body, once there is a limit                               first
 //! version  13 | last version of a schedule, if there ever was one                           second
+//! cluster  31 | its id, once it has one
 //! room     18 | the limit that follows from the disks, or 0 | overdraft                     unless both are 0
 //! quota    23 | prefix or caller | resource | limit
 //! client    4 | name | last use | forgotten through | answers            in the order of their last use
@@ -90,6 +91,7 @@ const QUOTA: u8 = 23;
 const AGED: u8 = 24;
 const AGENDA: u8 = 25;
 const GROUP_RATE: u8 = 30;
+const CLUSTER_ID: u8 = 31;
 
 /// No sequence or id is as great: the next one is counted in 64 bits.
 const MOST: u64 = 1 << 62;
@@ -158,9 +160,10 @@ impl Queues {
             writer.varint(self.bodies.last);
         }
         each(&part)?;
-        if self.schedules.last_version > 0 {
+        let numbers = [(LAST_VERSION, self.schedules.last_version), (CLUSTER_ID, self.cluster_id)];
+        for (tag, number) in numbers.into_iter().filter(|(_, number)| *number > 0) {
             part.clear();
-            unsigned(LAST_VERSION, self.schedules.last_version, &mut Writer::new(&mut part));
+            unsigned(tag, number, &mut Writer::new(&mut part));
             each(&part)?;
         }
         if let Some([disk_limit, overdraft]) = self.room_numbers() {
@@ -243,6 +246,7 @@ impl Queues {
             GROUP_RATE if self.level >= Level::V0_5 => self.take_group_rate(reader)?,
             AGED if !self.is_frozen() => self.take_aged(reader)?,
             AGENDA if !self.is_frozen() => self.take_agenda(reader)?,
+            CLUSTER_ID if !self.is_frozen() => self.cluster_id = reader.varint()?,
             QUOTA => self.take_quota(reader)?,
             TEXTS => self.take_texts(reader)?,
             ONE_TIME => self.requests.one_time.take_part(reader, self.sequence)?,

@@ -75,6 +75,8 @@ pub struct Queues {
     pub(super) clock: u64,
     /// The number of the last hand-out.
     pub(super) last_lease: u64,
+    /// See [`Self::cluster_id`].
+    pub(super) cluster_id: u64,
     /// The leases of a deleted queue go in steps.
     pub(super) leases: Leases,
     /// The next tick that each queue waits for, its next time of the calendar, and when `max_age` removes its next item.
@@ -153,6 +155,7 @@ impl Queues {
             names: Tree::default(),
             clock: 0,
             last_lease: 0,
+            cluster_id: 0,
             leases: Leases::default(),
             due: Ranking::default(),
             timers: Ranking::default(),
@@ -331,6 +334,9 @@ impl Queues {
             [memory, self.bodies.last()].into_iter().for_each(|word| digest.add(word));
         }
         self.room_numbers().into_iter().flatten().for_each(|word| digest.add(word));
+        if self.cluster_id != 0 {
+            digest.add(self.cluster_id);
+        }
         self.schedules.add_to(&mut digest);
         self.subscriptions.add_to(&mut digest);
         self.untold.add_to(&mut digest);

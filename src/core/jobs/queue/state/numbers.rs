@@ -11,10 +11,27 @@ const PER_ROUND: u64 = 1 << 10;
 const MOST_ROUNDS: u64 = 1 << 42;
 
 impl Queues {
+    /// The cluster's random id; 0 until it has one.
+    pub(crate) fn cluster_id(&self) -> u64 {
+        self.cluster_id
+    }
+
+    /// A new cluster's leases start from the clock, so that a worker of an earlier cluster at its address holds none of them.
+    pub(in crate::core::jobs::queue) fn identify(&mut self, id: u64, now: u64) {
+        if self.cluster_id == 0 && !self.is_frozen() {
+            self.cluster_id = id;
+            if self.last_lease == 0 {
+                self.last_lease = now.min(MOST_ROUNDS) * PER_ROUND;
+            }
+        }
+    }
+
     /// The state goes on as that of a new cluster, which may not be mistaken for the old one: its further leases and items
     /// have higher numbers than the old one can have given out since, and than those of other clusters that began with
     /// the same state. `cluster` is 1 to 4,096, by the new one's name.
     pub(crate) fn begin_cluster(&mut self, cluster: u64) {
+        // Its members give it an id of its own.
+        self.cluster_id = 0;
         self.skip_numbers(cluster << 36);
     }
 

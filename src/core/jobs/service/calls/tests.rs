@@ -91,7 +91,7 @@ impl Cluster for Alone {
 }
 
 fn service() -> Service {
-    Service::new(&Config::new(ME.id, 1).unwrap(), ME)
+    Service::new(&Config::new(ME.id, 1).unwrap(), ME, 1)
 }
 
 fn push() -> Operation {

@@ -298,6 +298,7 @@ fn chunks_about_the_list_of_replicas() {
 
 #[test]
 fn recover_and_recovery() {
+    assert_chunk(Chunk::Vouch { incarnation: Incarnation(7) }, "27 07");
     assert_chunk(Chunk::Recover, "12");
     assert_chunk(
         Chunk::Recovery {

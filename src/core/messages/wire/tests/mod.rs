@@ -170,6 +170,9 @@ fn random_chunk(random: &mut Random) -> Chunk {
         13 => Chunk::Known { incarnations: random_incarnations(random) },
         14 => Chunk::NewDisks { disks: random_disks(random, 1) },
         15 => Chunk::Formatted { disks: random_disks(random, 0) },
+        16 if random.below(2) == 0 => {
+            Chunk::Vouch { incarnation: Incarnation(random.below(1 << 50)) }
+        }
         16 => Chunk::Recover,
         18 => Chunk::Slowness {
             late_ms: u8::try_from(random.below(256)).unwrap(),

@@ -117,7 +117,7 @@ pub(super) fn blocked_group(subject: &Subject<'_>) -> Option<Draft> {
     })
 }
 
-/// The pause of `restore --paused` is stored as an override, so nothing tells the two apart.
+/// The pause of `restore` is stored as an override, so nothing tells the two apart.
 fn paused(subject: &Subject<'_>) -> Draft {
     let (queue, argument) = (subject.status, subject.argument());
     let (plain, restored) =
@@ -127,7 +127,7 @@ fn paused(subject: &Subject<'_>) -> Draft {
         (true, false) => (
             "paused_by_override",
             format!(
-                "An override holds it, from 'ftqueue restore --paused' or 'ftqueue pause --override'. To end that, run {restored}."
+                "An override holds it, from 'ftqueue restore' or 'ftqueue pause --override'. To end that, run {restored}."
             ),
         ),
         (true, true) => (

@@ -366,9 +366,13 @@ fn a_voter_that_joins_with_another_key_is_not_taken_for_down() {
 }
 
 #[test]
-fn a_cluster_that_stands_still_with_other_operations_may_be_restored_unevenly() {
-    assert!(verdict(&cluster("ok diverged diverged")).contains("only some got --paused"));
-    assert!(!verdict(&cluster("ok ok diverged")).contains("restore"));
+fn different_backups_are_named_and_not_the_network() {
+    let mut answers = cluster("ok diverged diverged");
+    assert!(!verdict(&answers).contains("restore"));
+    for status in answers.iter_mut().filter_map(|(_, it)| it.as_mut().ok()) {
+        (status.serving, status.reason) = (false, "OTHER_BACKUP".to_owned());
+    }
+    assert!(verdict(&answers).starts_with("The replicas were restored from different backups"));
 }
 
 #[test]
