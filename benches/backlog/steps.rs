@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use crate::options::Options;
 use crate::support::backlog::jobs::{Fails, Jobs, NONE_FAILS};
 use crate::support::backlog::site::{Site, bytes_in, until};
+use crate::support::tool;
 
 /// The length of a body.
 const JOB: usize = 20_000;
@@ -34,6 +35,7 @@ pub(crate) async fn run(options: Options) {
     start_empty(&mut site, "replace a disk", part * PARTS * JOB).await;
     back_up_and_restore(&mut site).await;
     start_empty(&mut site, "start the third replica empty", part * PARTS * JOB).await;
+    tool::resume_restored(&site.cluster);
 
     assert_eq!(jobs.counts().await.ready as usize, part * PARTS, "jobs were lost or doubled");
     in_parts("drain", part, drain_rate, async || jobs.work(part, FAILS).await.unwrap()).await;
@@ -126,10 +128,8 @@ async fn back_up_and_restore(site: &mut Site) {
     let peak = format!("peak memory {}", size(first.max(second) as usize));
     row("restore two replicas at once", &seconds(time), &peak);
     fs::remove_file(file).unwrap();
+    // They begin once the third one is there.
     (0..2).for_each(|id| site.start(id));
-    for id in 0..2 {
-        site.until_serves(id).await;
-    }
 }
 
 async fn settle(site: &Site, dead: u64) {

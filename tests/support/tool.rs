@@ -45,6 +45,12 @@ pub(crate) fn endpoints(cluster: &Cluster) -> String {
     all.join(",")
 }
 
+/// Ends the pause with which a restored cluster begins.
+pub(crate) fn resume_restored(cluster: &Cluster) {
+    let ran = run(&["resume", "--restored", "--endpoints", &endpoints(cluster)]);
+    assert_eq!(ran.exit, 0, "{ran:?}");
+}
+
 /// A call at one replica, by the command: the exit code, and one JSON object.
 pub(crate) fn call(cluster: &Cluster, id: usize, arguments: &[&str]) -> (i32, Value) {
     call_within("5s", cluster, id, arguments)

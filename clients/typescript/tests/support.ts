@@ -122,5 +122,6 @@ export async function startCluster(size: number, { secure = false, backup = "", 
     }
   };
   await settled();
+  if (backup) execFileSync(BINARY, ["resume", "--restored", `--endpoints=${endpoints}`], { stdio: "pipe" });
   return { endpoints, options, replicas, file, settled };
 }

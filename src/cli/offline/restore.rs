@@ -168,8 +168,8 @@ fn make(arguments: &RestoreArguments) -> Result<(Summary, usize), NotMade> {
             }
         };
     let owner = Owner { cluster: cluster_name.clone(), replica: ReplicaId(*id) };
-    queues.begin_cluster(1 + ClusterId::from_name(cluster_name).0 % 4_096);
     let paused = queues.prepare_restored();
+    queues.begin_cluster(1 + ClusterId::from_name(cluster_name).0 % 4_096);
     restore.finish(&owner, unix_milliseconds(), &replacement(queues, summary.check))?;
     Ok((summary, paused))
 }

@@ -67,6 +67,10 @@ fn serve(arguments: ServeArguments, warnings: &[String]) -> Result<(), Failure> 
     let mut config = Config::with_list(ReplicaId(arguments.id), arguments.cluster.texts())
         .map_err(Failure::Usage)?;
     config.inits = storage::is_new_cluster_allowed(&arguments.data);
+    // Tests that start only a majority would otherwise each take half a minute.
+    let of_test = std::env::var("FTQ_START_WAIT").ok().filter(|_| cfg!(feature = "planted-bugs"));
+    let of_test = of_test.and_then(|text| humantime::parse_duration(&text).ok());
+    config.start_wait = of_test.unwrap_or(config.start_wait);
     config.waits_for_all = arguments.wait_for_all;
     config.holds_upgrade = arguments.hold_upgrade;
     config.test_start = arguments.test_start;

@@ -104,6 +104,7 @@ class Restored(Cluster):
 def test_stored_flows_results_and_deploy_notes_go_on(tmp_path: Path) -> None:
     run(f"go build -o {tmp_path}/apps {STORED}/main.go {STORED}/tasks.go", LIBRARY)
     with Restored(1) as cluster:
+        run(f"{cluster.program} resume --restored", tmp_path, **cluster.environment)
         assert run("./apps finish", tmp_path, **cluster.environment) == "ok\n"
 
 

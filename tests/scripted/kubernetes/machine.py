@@ -9,7 +9,7 @@ import images
 from control import control_plane, run, server, until
 
 ADDRESS = "10.200.0.1"
-CONTROLLERS = "job,cronjob,endpointslice,garbagecollector,persistentvolume-binder,pvc-protection,pv-protection"
+CONTROLLERS = "cronjob,endpointslice,garbagecollector,persistentvolume-binder,pvc-protection,pv-protection"
 CONTAINERD = """
 version = 2
 root = "{folder}/containerd"

@@ -78,6 +78,7 @@ impl Site {
             self.restore(id, &self.backup_file()).await;
         }
         self.start_all().await;
+        crate::tool::resume_restored(&self.cluster);
     }
 
     /// The files in a folder of a replica's data whose names begin so, the oldest first.

@@ -25,6 +25,7 @@ async fn waiting_flows_and_their_results_go_on() {
         replica.start_with(&[QUICK, ("FTQUEUE_CLUSTER_NAME", "after")]);
     })
     .await;
+    crate::tool::resume_restored(&cluster);
     let client = client(&cluster, ClientOptions::default());
     let jobs =
         async |queue: &str| client.list_jobs(queue, None, 100, None).await.unwrap().answer.entries;

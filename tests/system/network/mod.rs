@@ -1,5 +1,6 @@
 //! Real processes on networks that lose some kinds of datagram for good, and say nothing.
 
+mod doors;
 mod namespace;
 mod narrow;
 mod nat;

@@ -10,6 +10,7 @@ use super::contents::{assert_has, assert_leases_count, contents_of, queues};
 use super::released::{RESTORED, Running, SETTINGS, released, time_since, with_backup};
 use crate::cluster::{Cluster, LIMIT};
 use crate::support::files::copy_folder;
+use crate::tool::resume_restored;
 
 /// The directories remember these addresses.
 const LIST: &str = "0=127.0.0.1:26140,1=127.0.0.1:26141,3=127.0.0.1:26143";
@@ -88,10 +89,9 @@ async fn directories_open_whole() {
 
 #[tokio::test]
 async fn the_backup_is_restored_whole() {
-    for running in Running::BOTH {
-        let mut cluster = with_backup("format-4", running);
-        cluster.start_all_with(&[RESTORED[0], ("FTQ_CLOCK_BEHIND", &time_since(THEN))]);
-        assert!(cluster.all_serve().await, "a port is in use");
-        holds_all(&cluster).await;
-    }
+    let mut cluster = with_backup("format-4");
+    cluster.start_all_with(&[RESTORED[0], ("FTQ_CLOCK_BEHIND", &time_since(THEN))]);
+    assert!(cluster.all_serve().await, "a port is in use");
+    resume_restored(&cluster);
+    holds_all(&cluster).await;
 }

@@ -16,6 +16,7 @@ use super::released::{
 use crate::cluster::{Cluster, free_ports};
 use crate::http::port::Port;
 use crate::http::sqs;
+use crate::tool::resume_restored;
 
 const OWN: [(&str, &str); 2] = [("FTQUEUE_MEMORY", "64MiB"), ("FTQUEUE_JOURNAL_KEEP", "1h")];
 /// The replicas' clocks show this. An hour later, the journal would drop its events.
@@ -117,9 +118,8 @@ async fn directories_open_whole() {
 
 #[tokio::test]
 async fn the_backup_is_restored_whole() {
-    for running in Running::BOTH {
-        let mut cluster = with_backup("format-5", running);
-        let port = start(&mut cluster, &RESTORED).await;
-        holds_all(&cluster, &port).await;
-    }
+    let mut cluster = with_backup("format-5");
+    let port = start(&mut cluster, &RESTORED).await;
+    resume_restored(&cluster);
+    holds_all(&cluster, &port).await;
 }

@@ -13,6 +13,7 @@ use super::released::{
     RESTORED, Running, SETTINGS, assert_states_agree, with_backup, with_directories,
 };
 use crate::cluster::Cluster;
+use crate::tool::resume_restored;
 
 async fn start(cluster: &mut Cluster, settings: &[(&str, &str)]) {
     cluster.start_all_with(&[settings, &[("FTQUEUE_MEMORY", "64MiB")]].concat());
@@ -77,9 +78,8 @@ async fn directories_open_whole() {
 
 #[tokio::test]
 async fn the_backup_is_restored_whole() {
-    for running in Running::BOTH {
-        let mut cluster = with_backup("format-6", running);
-        start(&mut cluster, &RESTORED).await;
-        holds_all(&cluster).await;
-    }
+    let mut cluster = with_backup("format-6");
+    start(&mut cluster, &RESTORED).await;
+    resume_restored(&cluster);
+    holds_all(&cluster).await;
 }

@@ -14,6 +14,7 @@ use super::released::{
     until_the_format_has_changed, with_backup, with_directories,
 };
 use crate::cluster::Cluster;
+use crate::tool::resume_restored;
 
 /// The replicas' clocks show this. Within a year, the schedules would fire, and the sleeps and keys would end.
 const THEN: &str = "2027-01-08T17:00:00Z";
@@ -98,9 +99,8 @@ async fn directories_open_whole() {
 
 #[tokio::test]
 async fn the_backup_is_restored_whole() {
-    for running in Running::BOTH {
-        let mut cluster = with_backup("format-7", running);
-        start(&mut cluster, &RESTORED).await;
-        holds_all(&cluster).await;
-    }
+    let mut cluster = with_backup("format-7");
+    start(&mut cluster, &RESTORED).await;
+    resume_restored(&cluster);
+    holds_all(&cluster).await;
 }

@@ -24,4 +24,5 @@ mod paused_restore;
 mod recover;
 mod released;
 mod replica_count;
+mod starts;
 mod status;

@@ -1,4 +1,4 @@
-//! All replicas start once without their mounts, and so form a second cluster with the same name.
+//! All replicas start once without their mounts, and an operator makes a second cluster with the same name.
 
 use std::fs;
 
@@ -25,6 +25,7 @@ async fn keeps_its_jobs_through_a_start_without_mounts(mut cluster: Cluster) {
     done(&cluster, "send q real");
     cluster.stop_all().await;
     (0..3).for_each(|id| swap(&cluster, id));
+    cluster.replicas[0].init();
     cluster.start_all();
     assert!(cluster.all_serve().await);
     done(&cluster, "send q interim interim");

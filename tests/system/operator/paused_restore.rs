@@ -31,8 +31,7 @@ async fn restore_paused(backup: &Path) -> Cluster {
     Cluster::start_by(3, &mut |cluster| {
         for replica in &mut cluster.replicas {
             let (file, id, data) = (backup.display(), replica.id, replica.data.display());
-            let line =
-                format!("restore {file} --id {id} --data {data} --cluster-name after");
+            let line = format!("restore {file} --id {id} --data {data} --cluster-name after");
             let ran = run(&words(&line));
             assert!(ran.exit == 0 && ran.out.contains("resume --restored"), "{ran:?}");
             replica.start_with(&[("FTQUEUE_CLUSTER_NAME", "after")]);

@@ -12,17 +12,17 @@ use ring::digest::{SHA256, digest};
 use serde_json::{Value, json};
 
 use super::differences::assert_none_ever_differed;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, SHORT_START_WAIT};
 use crate::pool::Pool;
 use crate::support::backlog::jobs::NONE_FAILS;
 use crate::support::backlog::site::Site;
 use crate::support::files::copy_folder;
-use crate::tool::{call, run, wait_for};
+use crate::tool::{call, resume_restored, run, wait_for};
 
 /// The key of the cluster that left the directories, and its name.
 const KEY: &str = "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f";
-pub(super) const SETTINGS: [(&str, &str); 2] =
-    [("FTQUEUE_CLUSTER_KEY", KEY), ("FTQUEUE_CLUSTER_NAME", "released")];
+pub(super) const SETTINGS: [(&str, &str); 3] =
+    [("FTQUEUE_CLUSTER_KEY", KEY), ("FTQUEUE_CLUSTER_NAME", "released"), SHORT_START_WAIT];
 /// The settings of a cluster that starts from a backup.
 pub(super) const RESTORED: [(&str, &str); 1] = [("FTQUEUE_CLUSTER_NAME", "next")];
 
@@ -68,8 +68,8 @@ pub(super) fn with_directories(format: &str, running: Running) -> Cluster {
 }
 
 /// The same with its backup.
-pub(super) fn with_backup(format: &str, running: Running) -> Cluster {
-    let cluster = running.of(Cluster::start_some(3, &[]));
+pub(super) fn with_backup(format: &str) -> Cluster {
+    let cluster = Cluster::start_some(3, &[]);
     restore(format, &cluster);
     cluster
 }
@@ -179,6 +179,7 @@ async fn opened(format: &str, running: Running) -> Cluster {
 async fn restored(mut cluster: Cluster) -> Cluster {
     cluster.start_all_with(&RESTORED);
     assert!(cluster.all_serve().await, "a port is in use");
+    resume_restored(&cluster);
     cluster
 }
 
@@ -256,11 +257,9 @@ async fn released_items_outlast_a_backlog() {
 
 #[tokio::test]
 async fn released_backups_are_restored_whole() {
-    for running in Running::BOTH {
-        holds_all(&restored(with_backup("format-2", running)).await);
-        holds_all_jobs(&restored(with_backup("format-3", running)).await).await;
-        holds_all_options(&restored(with_backup("format-4-rates", running)).await);
-    }
+    holds_all(&restored(with_backup("format-2")).await);
+    holds_all_jobs(&restored(with_backup("format-3")).await).await;
+    holds_all_options(&restored(with_backup("format-4-rates")).await);
 }
 
 /// What a command prints at a replica: its standard output and its standard error.

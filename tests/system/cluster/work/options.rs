@@ -264,6 +264,7 @@ async fn a_restore_keeps_options_policies_kept_keys_and_schedules() {
     ok(&old, &["restore", file, "--id", "0", "--data", data, "--cluster-name", "after"]);
     new.start_all_with(&[("FTQUEUE_CLUSTER_NAME", "after")]);
     assert!(new.all_serve().await);
+    crate::tool::resume_restored(&new);
     let contents = |cluster: &Cluster| {
         let mut items = peek(cluster);
         items.iter_mut().for_each(|item| item["time_left_ms"] = Value::Null);

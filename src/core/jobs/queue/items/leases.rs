@@ -28,11 +28,6 @@ impl Leases {
         }
     }
 
-    /// Each lease with its queue and item.
-    pub(in crate::core::jobs::queue) fn iter(&self) -> impl Iterator<Item = (u64, (QueueId, u64))> {
-        self.0.iter().map(|(lease, (queue, id))| (lease, (queue.cast_signed(), id)))
-    }
-
     /// The queue of each lease.
     pub(in crate::core::jobs::queue) fn queues(&self) -> impl Iterator<Item = QueueId> {
         self.0.iter().map(|(_, (queue, _))| queue.cast_signed())

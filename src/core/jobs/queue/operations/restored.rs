@@ -1,4 +1,4 @@
-//! A restored cluster begins paused, and without the attempts that ran during its backup: their workers are gone.
+//! A restored cluster begins paused. An attempt that ran during its backup does not count, because the job did not fail.
 //!
 //! Each pause is an override, so no declaration of a worker ends it. Whether the queue was paused
 //! in the backup stays beneath it, and returns when it is cleared. A pause that was an override already is marked, so that
@@ -7,9 +7,9 @@
 use std::mem;
 
 use crate::core::jobs::queue::state::Queues;
-use crate::model::operation::work::limits::{MAX_IDS, PAUSED_BEFORE};
-use crate::model::operation::work::{JobOp, Released, SettingChanges, State, TextChanges};
-use crate::model::operation::{Command, InternalOp, Operation, is_internal};
+use crate::model::operation::work::limits::PAUSED_BEFORE;
+use crate::model::operation::work::{JobOp, SettingChanges, TextChanges};
+use crate::model::operation::{Command, InternalOp, Operation, QueueId, is_internal};
 use crate::model::types::{Incarnation, Level, Member, ReplicaId};
 
 /// These operations are in no log. Only an upload looks at its origin.
@@ -20,29 +20,24 @@ const PLENTY: u64 = 1 << 50;
 impl Queues {
     /// Prepares the state of a backup for its new cluster, outside the order. Returns how many queues it has paused.
     pub(crate) fn prepare_restored(&mut self) -> usize {
-        // Earlier levels have no overrides.
-        self.deliver_unordered(InternalOp::Raise { level: Level::V0_6 });
+        // A new cluster has no upgrade to undo.
+        for level in [Level::PREVIOUS, Level::HIGHEST] {
+            self.deliver_unordered(InternalOp::Raise { level });
+        }
+        self.restored_lease = self.last_lease;
         // A full cluster must be paused too. A state can exceed its limit, since that can fall at any time.
         let limit = self.budget.memory.as_mut().map(|memory| mem::replace(memory, PLENTY));
         let (disk_limit, quotas) = (self.budget.disk_limit.take(), mem::take(&mut self.quotas));
         let paused = self.pause_all();
         (self.budget.memory, self.budget.disk_limit, self.quotas) = (limit, disk_limit, quotas);
         self.limit_answers();
-        self.end_attempts();
         paused
     }
 
-    fn end_attempts(&mut self) {
-        let is_leased = |(queue, id)| {
-            let record = self.queues.get(&queue).and_then(|it| it.record(id));
-            record.is_some_and(|it| it.state() == State::Leased)
-        };
-        let leased = self.leases.iter().filter(|(_, item)| is_leased(*item));
-        let leased: Vec<_> = leased.map(|(lease, _)| lease).collect();
-        for leases in leased.chunks(MAX_IDS) {
-            let (leases, as_what) = (leases.to_vec(), Released::Untried(0));
-            self.deliver_unordered(JobOp::Release { leases, as_what, error: Box::default() });
-        }
+    /// The job's lease, if that was given out before the backup.
+    pub(super) fn lease_of_backup(&self, queue: QueueId, id: u64) -> Option<u64> {
+        let lease = self.queues.get(&queue)?.record(id)?.lease;
+        (lease <= self.restored_lease).then_some(lease)
     }
 
     /// The queues of results stay as they are: they run nothing.

@@ -15,6 +15,7 @@ use crate::core::jobs::queue::state::Queues;
 use crate::core::jobs::queue::tables::rankings::Ranking;
 use crate::core::planted::{planted, planted_panic};
 use crate::model::operation::work::Leaving;
+use crate::model::operation::work::Released;
 use crate::model::operation::work::job_event::EventKind;
 use crate::model::operation::work::limits::MAX_TOUCHED;
 use crate::model::operation::{Name, QueueId};
@@ -91,6 +92,10 @@ impl Queues {
                     true => self.remove_dead(id, item),
                     false => drop(self.remove_jobs(id, &[item], Leaving::KeptLongEnough)),
                 }
+            } else if let (_, End::Lease(item)) = next
+                && let Some(lease) = self.lease_of_backup(id, item)
+            {
+                self.release(&[lease], (Released::Untried(0), None), "");
             } else if let (_, End::Stop(item)) = next {
                 self.change(id, |queue, shared| queue.end_stop(item, shared));
             } else if let (_, End::Result) = next {

@@ -6,6 +6,7 @@
 //!             | memory and last body, once there is a limit                               first
 //! version  13 | last version of a schedule, if there ever was one                           second
 //! cluster  31 | its id, once it has one
+//! restored 32 | last lease before the restore, if there was one
 //! room     18 | the limit that follows from the disks, or 0 | overdraft                     unless both are 0
 //! quota    23 | prefix or caller | resource | limit
 //! client    4 | name | last use | forgotten through | answers            in the order of their last use
@@ -92,6 +93,7 @@ const AGED: u8 = 24;
 const AGENDA: u8 = 25;
 const GROUP_RATE: u8 = 30;
 const CLUSTER_ID: u8 = 31;
+const RESTORED_LEASE: u8 = 32;
 
 /// No sequence or id is as great: the next one is counted in 64 bits.
 const MOST: u64 = 1 << 62;
@@ -160,7 +162,11 @@ impl Queues {
             writer.varint(self.bodies.last);
         }
         each(&part)?;
-        let numbers = [(LAST_VERSION, self.schedules.last_version), (CLUSTER_ID, self.cluster_id)];
+        let numbers = [
+            (LAST_VERSION, self.schedules.last_version),
+            (CLUSTER_ID, self.cluster_id),
+            (RESTORED_LEASE, self.restored_lease),
+        ];
         for (tag, number) in numbers.into_iter().filter(|(_, number)| *number > 0) {
             part.clear();
             unsigned(tag, number, &mut Writer::new(&mut part));
@@ -247,6 +253,7 @@ impl Queues {
             AGED if !self.is_frozen() => self.take_aged(reader)?,
             AGENDA if !self.is_frozen() => self.take_agenda(reader)?,
             CLUSTER_ID if !self.is_frozen() => self.cluster_id = reader.varint()?,
+            RESTORED_LEASE if !self.is_frozen() => self.restored_lease = reader.varint()?,
             QUOTA => self.take_quota(reader)?,
             TEXTS => self.take_texts(reader)?,
             ONE_TIME => self.requests.one_time.take_part(reader, self.sequence)?,

@@ -75,6 +75,8 @@ pub struct Queues {
     pub(super) clock: u64,
     /// The number of the last hand-out.
     pub(super) last_lease: u64,
+    /// The leases up to this one were given out before the cluster was restored; 0 if it never was.
+    pub(super) restored_lease: u64,
     /// See [`Self::cluster_id`].
     pub(super) cluster_id: u64,
     /// The leases of a deleted queue go in steps.
@@ -155,6 +157,7 @@ impl Queues {
             names: Tree::default(),
             clock: 0,
             last_lease: 0,
+            restored_lease: 0,
             cluster_id: 0,
             leases: Leases::default(),
             due: Ranking::default(),
@@ -334,9 +337,8 @@ impl Queues {
             [memory, self.bodies.last()].into_iter().for_each(|word| digest.add(word));
         }
         self.room_numbers().into_iter().flatten().for_each(|word| digest.add(word));
-        if self.cluster_id != 0 {
-            digest.add(self.cluster_id);
-        }
+        let origin = [self.cluster_id, self.restored_lease];
+        origin.into_iter().filter(|word| *word > 0).for_each(|word| digest.add(word));
         self.schedules.add_to(&mut digest);
         self.subscriptions.add_to(&mut digest);
         self.untold.add_to(&mut digest);
