@@ -7,7 +7,7 @@ use rustix::process::Signal;
 
 use super::paused_restore::done;
 use crate::cluster::Cluster;
-use crate::files::copy_folder;
+use crate::support::files::copy_folder;
 use crate::tool::{call_within, endpoints, run, serving, until_status, words};
 
 fn lease_of_new_job(cluster: &Cluster) -> String {
