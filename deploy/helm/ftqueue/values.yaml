@@ -13,6 +13,9 @@ imagePullSecrets: []
 
 # How many pods run: 1, 3, 5, 7 or 9. After the first start, also run `ftqueue replicas set`.
 replicas: 3
+# Whether `helm install` makes a new cluster of empty volumes. Argo CD and `helm template` always install, so set it to false
+# there after the first start.
+init: true
 # Set it together with a new image, so that you can still roll back. Set it to false to finish the upgrade.
 holdUpgrade: false
 # How long a pod that must stop waits while the cluster needs it for a majority. It then stops anyway. 0 turns the wait off.

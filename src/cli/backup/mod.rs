@@ -143,7 +143,7 @@ pub(crate) async fn run(arguments: BackupArguments) -> io::Result<Exit> {
             None | Some(Ok(0)) => {}
             Some(Ok(spared)) => {
                 warning = Some(format!(
-                    "left {spared} more files of this series alone: they are of another cluster, from before 0.7.0, damaged, or \
+                    "left {spared} more files of this series alone: they are of another cluster, from before the upgrade to 0.7.0 finished, damaged, or \
                      have more operations than this backup. Remove them yourself once you need them no more"
                 ));
             }

@@ -49,8 +49,7 @@ pub(super) fn prune(newest: &Path, keep: usize, header: &BackupHeader) -> io::Re
     }
     others.sort();
     let is_earlier = |(_, it): (_, BackupHeader)| {
-        (&it.cluster, it.cluster_id) == (&header.cluster, header.cluster_id)
-            && it.sequence <= header.sequence
+        it.cluster_id != 0 && it.cluster_id == header.cluster_id && it.sequence <= header.sequence
     };
     let (earlier, spared): (Vec<_>, Vec<_>) =
         others.iter().rev().partition(|file| BackupReader::open(file).is_ok_and(is_earlier));
@@ -100,7 +99,7 @@ mod tests {
             header(),
             BackupHeader { cluster_id: 8, sequence: 5, ..header() },
             BackupHeader { cluster_id: 0, ..header() },
-            BackupHeader { cluster: "mail".to_owned(), ..header() },
+            BackupHeader { cluster_id: 0, sequence: 5, ..header() },
             BackupHeader { sequence: 101, ..header() },
         ];
         (0..).zip(&headers).for_each(|(day, header)| write(&file(day), header));
@@ -108,6 +107,8 @@ mod tests {
         write(&file(7), &header());
         assert_eq!(prune(&file(7), 2, &header()).unwrap(), 5);
         assert_eq!(Vec::from_iter((0..8).filter(|day| !file(*day).exists())), [0]);
+        // While an upgrade is held, nothing tells a cluster's own backups.
+        assert_eq!(prune(&file(3), 1, &headers[3]).unwrap(), 6);
     }
 
     #[test]

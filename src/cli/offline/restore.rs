@@ -19,7 +19,7 @@ use crate::core::messages::entry::Replacement;
 use crate::core::messages::wire::ClusterId;
 use crate::core::replica::Snapshot;
 use crate::core::storage::{self, BackupHeader, BackupReader, Owner, Restore};
-use crate::model::types::{MAX_REPLICAS, ReplicaId, Stub, ViewNumber};
+use crate::model::types::{Level, MAX_REPLICAS, ReplicaId, Stub, ViewNumber};
 
 /// How many bytes of bodies go into one file.
 const BODY_FILE: u64 = 16 << 20;
@@ -245,10 +245,10 @@ fn read_all(
 ///
 /// The first view's number is derived from the backup's checksum. Replicas assume that entries with the same number and view
 /// are identical. With this view number, that happens only for logs from the same backup. A cluster that began empty numbers
-/// its views from 1, so it has no such entry.
+/// its views from 1, so it has no such entry. Another release makes another state of the same backup.
 fn replacement(queues: Queues, check: [u8; 16]) -> Replacement {
     let [one, two, three, four, ..] = check;
-    let mark = u32::from_be_bytes([one, two, three, four]);
+    let mark = u32::from_be_bytes([one ^ Level::HIGHEST.0, two, three, four]);
     Snapshot::beginning(queues.into(), ViewNumber::of_restore(mark)).make_replacement()
 }
 
@@ -307,7 +307,7 @@ mod tests {
         change(&mut header);
         let mut bytes = Vec::new();
         let mut backup =
-            BackupWriter::begin(&mut bytes, &header, crate::model::types::Level::HIGHEST).unwrap();
+            BackupWriter::begin(&mut bytes, &header, Level::HIGHEST).unwrap();
         queues.encode(&mut |part| backup.part(part)).unwrap();
         backup.end().unwrap();
         bytes

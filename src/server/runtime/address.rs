@@ -67,8 +67,10 @@ impl Address {
         if let Some(address) = self.literal() {
             return Ok(vec![address]);
         }
-        let found: Vec<_> =
-            tokio::net::lookup_host((self.host.as_str(), self.port)).await?.collect();
+        let found = tokio::net::lookup_host((self.host.as_str(), self.port)).await?;
+        // Such a name is trusted to stay on this machine, whatever a name server says.
+        let found = found.filter(|it| !self.is_localhost() || it.ip().to_canonical().is_loopback());
+        let found: Vec<_> = found.collect();
         if found.is_empty() {
             return Err(io::Error::new(io::ErrorKind::NotFound, "the name has no address"));
         }

@@ -1,7 +1,5 @@
 //! How an incarnation starts: from what its storage holds, or with a lost disk.
 
-use std::path::Path;
-
 use tracing::{debug, error, info, warn};
 
 use super::NotStarted;
@@ -19,7 +17,7 @@ const LARGE: u64 = 256 << 20;
 /// replica starts with a lost disk. A single replica fails instead, since it has no peer to recover from.
 ///
 /// # Errors
-/// [`NotStarted::Other`] if `--cluster` lacks replicas of the first start; [`Error::Damaged`] for a single replica;
+/// [`Error::Damaged`] for a single replica;
 /// [`Error::Foreign`], [`Error::Failed`].
 pub(super) fn begin(
     shared: &Shared,
@@ -61,7 +59,7 @@ pub(super) fn begin(
             .into())
         }
         Ok((storage, recovered)) => {
-            check_count(directory, replica.first_replicas(), config)?;
+            check_count(replica.first_replicas(), config.replicas);
             if matches!(recovered.disk, DiskState::Sound | DiskState::Accepted) {
                 let removed = remove_set_aside(&mut Folder::new(directory));
                 removed.unwrap_or_else(|error| warn!(%error, "cannot remove data that was set aside: remove it by hand"));
@@ -87,21 +85,12 @@ pub(super) fn begin(
     }
 }
 
-/// Until the list is changed for the first time, only `--cluster` says where the replicas are. It cannot change who votes.
-fn check_count(directory: &Path, first: Option<usize>, config: &Config) -> Result<(), NotStarted> {
-    let listed = config.replicas;
-    match first {
-        Some(first) if listed < first => Err(NotStarted::Other(format!(
-            "the data directory {} is of a cluster of {first} replicas, and --cluster names {listed}: start it with the \
-             {first} that it was. Then change their number with `ftqueue replicas set`",
-            directory.display()
-        ))),
-        Some(first) if listed > first => {
-            warn!(
-                "the cluster has {first} replicas, and --cluster names {listed}: add the others with `ftqueue replicas set`"
-            );
-            Ok(())
-        }
-        _ => Ok(()),
+/// `--cluster` cannot change who votes. Another number is no error: the list may have changed while this replica was down.
+fn check_count(first: Option<usize>, listed: usize) {
+    if let Some(first) = first.filter(|first| *first != listed) {
+        warn!(
+            "the data directory is of a cluster of {first} replicas, and --cluster names {listed}: only `ftqueue replicas \
+             set` changes their number, and that needs a majority of the {first}"
+        );
     }
 }

@@ -178,7 +178,8 @@ async fn bind_listed(listed: &Address) -> io::Result<Socket> {
     };
     match listed.literal() {
         Some(literal) => bind(literal).or_else(|error| {
-            if error.kind() != io::ErrorKind::AddrNotAvailable {
+            // A ring on loopback can have the well-known key, so it must stay there.
+            if error.kind() != io::ErrorKind::AddrNotAvailable || literal.ip().to_canonical().is_loopback() {
                 return Err(error);
             }
             info!(address = %literal, "this replica's address in --cluster is not one of this machine: listening on all addresses");

@@ -58,4 +58,4 @@ def check(checks, folder):
         "backup": {"schedule": "@daily", "claim": "backups", "tokenSecret": "backup"},
         "sqs": {"enabled": True}, "callersSecret": "callers", "stopWaitSeconds": 0,
     }
-    checks.equal("new values can be added to reused ones", Release(new, chart=reused).objects, Release(new).objects)
+    checks.equal("new values can be added to reused ones", Release(new, chart=reused).objects, Release(new, is_upgrade=True).objects)

@@ -120,6 +120,10 @@ impl Replica {
             self.own_disk.began = Some(Began { at: now, stalls: 0, promised: self.promised, end });
             self.own_disk.start_wait.note_start(now);
         }
+        if self.own_disk.start_wait.has_begun() && self.status.is_member() {
+            // The wait must be over by the time that the replica serves.
+            self.watch_witness(now);
+        }
         match self.own_disk.state {
             DiskState::Sound if self.new_generation().is_some() => {
                 self.lose_disk(now, "another machine may have had its place meanwhile", effects);

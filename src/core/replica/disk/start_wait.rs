@@ -25,13 +25,18 @@ pub(super) struct StartWait {
     has_worked: bool,
     /// When this replica was last seen to be a witness.
     witnessed: Option<Instant>,
-    /// When it last looked, and since when it has looked without a pause.
-    looked: Option<(Instant, Instant)>,
+    /// When it last looked, and when its last pause ended.
+    looked: Option<Instant>,
+    woke: Option<Instant>,
 }
 
 impl StartWait {
     pub(super) fn note_start(&mut self, now: Instant) {
         self.starts.get_or_insert((now, now)).1 = now;
+    }
+
+    pub(super) fn has_begun(&self) -> bool {
+        self.starts.is_some()
     }
 }
 
@@ -39,20 +44,19 @@ impl Replica {
     /// With each heartbeat: whether this replica is still a witness, or has become one.
     pub(in crate::core::replica) fn watch_witness(&mut self, now: Instant) {
         let silence = self.config.silence;
-        let awake_since = match self.own_disk.start_wait.looked {
-            Some((last, since)) if now.since(last) <= silence => since,
-            Some(_) => now,
-            None => Instant::default(),
-        };
+        let wait = &mut self.own_disk.start_wait;
+        if wait.looked.replace(now).is_some_and(|last| now.since(last) > silence) {
+            wait.woke = Some(now);
+        }
         // What arrives after a pause has waited in the socket, and can show a view that has long ended.
-        let works = now.since(awake_since) > silence * 2
+        let works = wait.woke.is_none_or(|woke| now.since(woke) > silence * 2)
             && self.status.view().is_some_and(|view| self.log.delivered_through() >= view.start)
             && self.suspects(now, &self.links(now)).is_empty();
         let is_known = |id| self.peers.is_heard_or_down(id, now, silence, REFUSAL_LASTS);
         let in_touch = || self.known().filter(is_known) | ReplicaSet::of(self.me.id);
         let is_witness = works || self.is_witness(now) && self.quorum().is_met_by(in_touch());
         let wait = &mut self.own_disk.start_wait;
-        (wait.looked, wait.witnessed) = (Some((now, awake_since)), is_witness.then_some(now));
+        wait.witnessed = is_witness.then_some(now);
         if works {
             (wait.starts, wait.has_worked) = (None, true);
         }
