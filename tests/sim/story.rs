@@ -178,7 +178,10 @@ impl Story {
         let is_routine = datagram.chunks.iter().any(|chunk| kind(chunk) == "KNOWN");
         let told = datagram.chunks.iter().filter(|chunk| !is_routine || kind(chunk) != "FORMATTED");
         let told = told.filter(|chunk| {
-            !matches!(kind(chunk), "HEARTBEAT" | "SLOWNESS" | "KNOWN" | "CAPACITY" | "ATTAINED")
+            !matches!(
+                kind(chunk),
+                "HEARTBEAT" | "SLOWNESS" | "KNOWN" | "VOUCH" | "CAPACITY" | "ATTAINED"
+            )
         });
         let told: Vec<String> = told.map(describe).collect();
         if told.is_empty() {

@@ -306,8 +306,7 @@ mod tests {
         };
         change(&mut header);
         let mut bytes = Vec::new();
-        let mut backup =
-            BackupWriter::begin(&mut bytes, &header, Level::HIGHEST).unwrap();
+        let mut backup = BackupWriter::begin(&mut bytes, &header, Level::HIGHEST).unwrap();
         queues.encode(&mut |part| backup.part(part)).unwrap();
         backup.end().unwrap();
         bytes

@@ -23,6 +23,9 @@ const CANNOT_START: i32 = 3;
 /// The exit code of a replica whose storage failed.
 pub(crate) const STORAGE_FAILED: i32 = 4;
 
+/// For a ring that is not on loopback, and for replicas with callers.
+pub(crate) const KEY: (&str, &str) =
+    ("FTQUEUE_CLUSTER_KEY", "7777777777777777777777777777777777777777777777777777777777777777");
 /// For tests that start a majority without the rest, and are not about that wait.
 pub(crate) const SHORT_START_WAIT: (&str, &str) = ("FTQ_START_WAIT", "500ms");
 

@@ -85,7 +85,10 @@ impl Replica {
 
     /// Starts the process by this command, whose log goes where it says.
     pub(crate) fn run(&mut self, mut command: Command) {
-        let is_empty = !self.data.read_dir().is_ok_and(|mut files| files.next().is_some());
+        let is_empty = match self.data.read_dir() {
+            Ok(mut files) => files.next().is_none(),
+            Err(error) => error.kind() == std::io::ErrorKind::NotFound,
+        };
         if std::mem::take(&mut self.inits) && is_empty {
             self.init();
         }

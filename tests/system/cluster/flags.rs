@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::Output;
 
-use crate::cluster::{Cluster, free_ports, ftqueue};
+use crate::cluster::{Cluster, KEY, free_ports, ftqueue};
 
 /// Runs `serve` with these settings over good ones, which it must refuse.
 fn refused(settings: &[(&str, &str)]) -> Output {
@@ -105,7 +105,7 @@ fn a_key_is_never_shown() {
 #[test]
 fn a_name_that_does_not_resolve_is_no_place_to_listen() {
     ended(&refused(&[("FTQUEUE_LISTEN", "nowhere.invalid:1")]), 3, "nowhere.invalid:1");
-    let output = refused(&[("FTQUEUE_RING_LISTEN", "nowhere.invalid:1")]);
+    let output = refused(&[("FTQUEUE_RING_LISTEN", "nowhere.invalid:1"), KEY]);
     ended(&output, 3, "the ring cannot listen on UDP nowhere.invalid:1");
 }
 

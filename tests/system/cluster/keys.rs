@@ -2,14 +2,14 @@
 
 use tonic_health::pb::health_check_response::ServingStatus;
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, SHORT_START_WAIT};
 
 const KEY: &str = "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff";
 const OTHER: &str = "ff112233445566778899aabbccddeeff00112233445566778899aabbccddeeff";
 
 #[tokio::test]
 async fn a_stranger_is_not_heard() {
-    let own: &[(&str, &str)] = &[("FTQUEUE_CLUSTER_KEY", KEY)];
+    let own: &[(&str, &str)] = &[("FTQUEUE_CLUSTER_KEY", KEY), SHORT_START_WAIT];
     for stranger in [
         &[] as &[(&str, &str)],
         &[("FTQUEUE_CLUSTER_KEY", OTHER)],
@@ -21,6 +21,8 @@ async fn a_stranger_is_not_heard() {
         cluster.replicas[0].start_with(own);
         let data = cluster.replicas[2].data.with_file_name("of-a-stranger");
         cluster.replicas[2].data = data;
+        // Otherwise it would be silent.
+        cluster.replicas[2].inits = true;
         cluster.replicas[2].start_with(stranger);
         cluster.replicas[2].until(ServingStatus::NotServing).await;
         cluster.replicas[1].start_with(own);

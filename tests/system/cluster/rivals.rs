@@ -25,6 +25,8 @@ impl Second {
         let directory = tempfile::tempdir().unwrap();
         let log_file = directory.path().join("log");
         let endpoint = format!("127.0.0.1:{}", free_ports(1)[0]);
+        // Otherwise it would be silent.
+        ftqueue().args(["init", "--data"]).arg(directory.path().join("data")).output().unwrap();
         let process = ftqueue()
             .args(["serve", "--id", "0", "--cluster", &first.members, "--listen", &endpoint])
             .args(["--ring-listen", &format!("127.0.0.9:{}", first.ring().port())])

@@ -120,7 +120,7 @@ fn a_cluster_that_cannot_have_its_directory_says_so() {
     let (exit, out, err) =
         run(&["cluster", "--base-port", "29000", "--data", data.path().to_str().unwrap()]);
     assert_eq!((exit, out.as_str()), (3, ""));
-    assert!(err.contains("replica-0: File exists"), "{err}");
+    assert!(err.contains("replica-0 cannot be used: Not a directory"), "{err}");
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use super::User;
 use super::namespace::Namespace;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, KEY};
 
 /// The address of replica 2 in the list. No interface has it.
 const OUTER: &str = "192.0.2.2";
@@ -39,13 +39,17 @@ async fn a_replica_that_returns_with_a_new_inner_address_is_reached_again() {
     let host = |id| if id == 2 { OUTER } else { "10.0.0.1" }.to_owned();
     let mut cluster = Cluster::start_listed(3, &[], host);
     for replica in &mut cluster.replicas[..2] {
-        replica.spawn(outside.enter(&replica.command()));
+        let mut serve = outside.enter(&replica.command());
+        serve.envs([KEY]);
+        replica.spawn(serve);
     }
     for inner in ["10.0.0.2", "10.0.0.3"] {
         outside.run(&forward_to(inner));
         let replica = &mut cluster.replicas[2];
         let listen = format!("{inner}:{}", replica.ring().port());
-        replica.spawn(inside.enter(replica.command().args(["--ring-listen", &listen])));
+        let mut serve = inside.enter(replica.command().args(["--ring-listen", &listen]));
+        serve.envs([KEY]);
+        replica.spawn(serve);
         let user = User::of(&cluster, || inside.ftqueue());
         user.send(2, 2_000);
         User::of(&cluster, || outside.ftqueue()).finish(0, 2_000);

@@ -5,19 +5,27 @@ use std::fs;
 use serde_json::Value;
 
 use super::metrics::{ask, start, value};
-use crate::cluster::Cluster;
-use crate::tool::{endpoints, run};
+use crate::tool::{run, until_settled};
 
 const METRIC: &str = "ftqueue_last_backup_timestamp_seconds";
 
 #[tokio::test]
 async fn only_a_good_backup_removes_old_ones_and_shows_in_the_metric() {
-    let (cluster, addresses) = start(3, &[]).await;
+    let (mut cluster, addresses) = start(3, &[]).await;
     let all: Vec<_> = cluster.replicas.iter().map(|replica| replica.grpc.to_string()).collect();
     let directory = tempfile::tempdir().unwrap();
     let folder = directory.path().to_str().unwrap();
     let old = ["01", "02"].map(|day| format!("{folder}/jobs-202001{day}T000000Z.backup"));
-    old.iter().for_each(|file| fs::write(file, "old").unwrap());
+    // The metric does not count a backup from a directory.
+    let first = format!("{folder}/first");
+    until_settled(&cluster);
+    let data = cluster.replicas[0].data.clone();
+    cluster.replicas[0].stop().await;
+    assert_eq!(run(&["backup", &first, "--from", data.to_str().unwrap()]).exit, 0);
+    cluster.replicas[0].start_with(&[("FTQUEUE_METRICS", &addresses[0])]);
+    assert!(cluster.all_serve().await);
+    fs::copy(&first, &old[0]).unwrap();
+    fs::rename(&first, &old[1]).unwrap();
     let back_up = |file: &str, further: &[&str]| {
         run(&[&["backup", file, "--endpoints", &all.join(","), "--json"], further].concat())
     };
@@ -45,24 +53,4 @@ async fn only_a_good_backup_removes_old_ones_and_shows_in_the_metric() {
     assert_eq!(run(&["inspect", file]).exit, 0);
     let seconds = summary["unix_ms"].as_u64().unwrap() / 1_000;
     pages().for_each(|page| assert_eq!(value(&page, METRIC), seconds as f64));
-}
-
-#[tokio::test]
-async fn a_cluster_that_began_without_its_disks_removes_no_backup_of_the_real_one() {
-    let directory = tempfile::tempdir().unwrap();
-    let prefix = directory.path().join("jobs");
-    let good = directory.path().join("jobs-20200101T000000Z.backup");
-    let at = |cluster: &Cluster, arguments: &[&str]| {
-        let ran = run(&[arguments, &["--endpoints", &endpoints(cluster)]].concat());
-        assert_eq!(ran.exit, 0, "{ran:?}");
-        ran.err
-    };
-    let send = |cluster| (0..20).for_each(|_| drop(at(cluster, &["send", "mail", "hello"])));
-    let (real, empty) = (Cluster::start(1).await, Cluster::start(1).await);
-    send(&real);
-    at(&real, &["backup", good.to_str().unwrap()]);
-    let nightly = ["backup", prefix.to_str().unwrap(), "--keep", "1"];
-    let warning = at(&empty, &nightly);
-    assert!(good.exists() && warning.contains("kept 1 more"), "{warning}");
-    assert_eq!((at(&real, &nightly).as_str(), good.exists()), ("", false));
 }

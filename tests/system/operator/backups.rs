@@ -20,7 +20,6 @@ use tempfile::TempDir;
 use tokio::task::{JoinSet, spawn_blocking};
 use tonic::Code;
 use tonic::transport::Channel;
-use tonic_health::pb::health_check_response::ServingStatus;
 
 use crate::cluster::{Cluster, LIMIT, ftqueue};
 use crate::tool::{Ran, call, run, until_status, wait_for};
@@ -218,6 +217,7 @@ async fn a_new_cluster_goes_on_from_a_backup_under_load() {
     // The old cluster is there still, and neither disturbs the other.
     let prepare = |id: usize, data: &Path| assert_eq!(restored(&file, id, data), last);
     let new = start(&[NAMED], prepare).await;
+    crate::tool::resume_restored(&new);
     let mut clients = new.clients().await;
     let mut sequence = backed_up;
     for client in &mut clients {
@@ -273,11 +273,9 @@ async fn one_that_was_not_restored_copies_and_all_can_restart() {
         restored(&file, id, &new.replicas[id].data);
         new.replicas[id].start_with(&[NAMED]);
     }
-    for id in [0, 1] {
-        new.replicas[id].until(ServingStatus::Serving).await;
-    }
     new.replicas[2].start_with(&[NAMED]);
-    new.replicas[2].until(ServingStatus::Serving).await;
+    assert!(new.all_serve().await);
+    crate::tool::resume_restored(&new);
     new.replicas[2].until_logged("installing the copy");
     assert_eq!(call(&new, 2, &["pop", "1"]).1["result"], json!({ "item": 17 }));
 

@@ -170,9 +170,9 @@ async fn a_verdict_survives_a_restart_and_one_other_replica_is_enough_for_the_re
     fs::remove_file(obstacle).unwrap();
     let refused = run(&["backup", "-", "--from", cluster.replicas[2].data.to_str().unwrap()]);
     assert!(refused.exit == 3 && refused.err.contains("its state differs"), "{refused:?}");
-    cluster.replicas[2].start();
+    cluster.replicas[2].start_with(&[crate::cluster::SHORT_START_WAIT]);
     until_status(&cluster, "the same verdict", differs);
-    cluster.replicas[0].start();
+    cluster.replicas[0].start_with(&[crate::cluster::SHORT_START_WAIT]);
     until_status(&cluster, "the repair", |all| serving(all) == 2);
     assert_each_job_runs_once(&cluster);
 }

@@ -3,7 +3,7 @@
 use std::fs;
 
 use super::paused_restore::done;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, SHORT_START_WAIT};
 use crate::tool::{run, words};
 
 /// Exchanges the directory of a stopped replica for its other one, which is empty at first.
@@ -40,7 +40,7 @@ async fn keeps_its_jobs_through_a_start_without_mounts(mut cluster: Cluster) {
     // The real majority serves, and the last member of the other cluster gives way.
     cluster.replicas[1].stop().await;
     swap(&cluster, 1);
-    cluster.replicas[..2].iter_mut().for_each(|it| it.start());
+    cluster.replicas[..2].iter_mut().for_each(|it| it.start_with(&[SHORT_START_WAIT]));
     assert_eq!(cluster.replicas[2].exit_code().await, Some(3));
     assert_eq!(losses(&cluster), losses_before);
     swap(&cluster, 2);

@@ -97,8 +97,8 @@ async fn a_restore_compares_the_backups_and_counts_no_attempt_that_ran() {
     let (old, folder) = (Cluster::start(1).await, tempfile::tempdir().unwrap());
     let [monday, tuesday] = ["monday", "tuesday"].map(|day| folder.path().join(day));
     done(&old, &format!("backup {}", monday.display()));
-    done(&old, "set pay --max-attempts 1");
     done(&old, "send pay charge");
+    done(&old, "set pay --max-attempts 1");
     done(&old, "receive pay --lease 2s");
     done(&old, &format!("backup {}", tuesday.display()));
     drop(old);

@@ -11,7 +11,7 @@ use super::line::{Line, scrape, tls};
 use super::site::{IN_FORCE, Site, change, client};
 use crate::cluster::{Cluster, free_ports};
 use crate::support::bystander::Bystander;
-use crate::tool::until;
+use crate::tool::{endpoints, run, until};
 
 #[tokio::test]
 async fn a_file_that_is_broken_empty_or_gone_changes_nothing() {
@@ -135,10 +135,19 @@ async fn an_open_cluster_is_secured_without_a_failed_call() {
     let page = include_str!("../../../docs/operations/security.md");
     let well_known = page.split('`').find(|word| word.starts_with("667471")).unwrap();
     site.write("cluster.key", &format!("{well_known}\n{key}"));
+    // The key comes first: a replica with callers refuses the well-known one.
+    let mut only_key = site.settings(&[]);
+    only_key.retain(|(variable, _)| *variable == "FTQUEUE_CLUSTER_KEY_FILE");
+    roll(&mut cluster, &only_key, &metrics, &plain).await;
+    let status = run(&["status", "--endpoints", &endpoints(&cluster)]).out;
+    assert!(status.contains("well-known cluster key"), "{status}");
+    for keys in [format!("{key}{well_known}"), key] {
+        change(&cluster, IN_FORCE, || site.write("cluster.key", &keys)).await;
+    }
+
     roll(&mut cluster, &site.settings(&[("FTQUEUE_TLS_OPTIONAL", "1")]), &metrics, &plain).await;
     let status = site.run(&cluster, "admin", &["status"]).out;
     assert!(status.contains("--tls-optional") && status.contains("[anonymous]"), "{status}");
-    assert!(status.contains("well-known cluster key"), "{status}");
 
     let secured = Bystander::pushing(client(&cluster, site.options("admin")), 2).await;
     plain.finish().await;
@@ -156,9 +165,6 @@ async fn an_open_cluster_is_secured_without_a_failed_call() {
     assert_eq!(counts().await, before.map(|count| count + 2));
 
     change(&cluster, IN_FORCE, || site.write("callers.toml", &callers)).await;
-    for keys in [format!("{key}{well_known}"), key] {
-        change(&cluster, IN_FORCE, || site.write("cluster.key", &keys)).await;
-    }
     roll(&mut cluster, &site.settings(&[]), &metrics, &secured).await;
     secured.finish().await;
     let late = client(&cluster, ClientOptions::default()).id(1).await;

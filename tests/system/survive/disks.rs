@@ -283,7 +283,6 @@ async fn a_machine_that_was_rolled_back_waits_for_its_witness() {
 
     cluster.replicas[0].start();
     cluster.replicas[2].start_with(&waits);
-    // An ordinary start waits for 300 ms.
     let (_, all) = until_status(&cluster, "a long wait", |all| {
         all[2]["why_not"] == "--wait-for-all: it waits to hear from replica 1"
             && [0, 2].iter().all(|id| all[id]["serving_ms"].as_u64() > Some(3_000))

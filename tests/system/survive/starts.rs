@@ -25,13 +25,13 @@ async fn all_come_back_in_any_order_with_one_missing() {
             cluster.kill_all().await;
             let down = now();
             // The first one alone can do nothing, and says so.
-            cluster.replicas[present[0]].start();
+            cluster.replicas[present[0]].start_with(&[crate::cluster::SHORT_START_WAIT]);
             cluster.replicas[present[0]].until(ServingStatus::NotServing).await;
             let alone = now();
             let answered =
                 load.calls().within(present[0], down, alone).any(|call| call.succeeded());
             assert!(!answered, "r{} answered alone", present[0]);
-            cluster.replicas[present[1]].start();
+            cluster.replicas[present[1]].start_with(&[crate::cluster::SHORT_START_WAIT]);
             load.goes_on(&present).await;
             cluster.replicas[missing].start();
             load.goes_on(&cluster.all()).await;

@@ -50,7 +50,7 @@ impl Replica {
         self.forget_outdated_level(sender);
         self.own_disk.listen(&header, &datagram.chunks);
         if self.peers.incarnation_of(sender.id) != Some(sender.incarnation) {
-            self.note_start_of_other(now);
+            self.note_start_of_other(now, sender.id);
         }
         self.view_attention |= self.peers.on_datagram(now, &header);
         self.judge_view(now, &header);

@@ -118,7 +118,7 @@ impl Replica {
         if self.own_disk.began.is_none() {
             let end = (self.log.last_view(), self.log.ordered_through());
             self.own_disk.began = Some(Began { at: now, stalls: 0, promised: self.promised, end });
-            self.own_disk.start_wait.note_start(now);
+            self.own_disk.start_wait.note_start(now, self.me.id);
         }
         if self.own_disk.start_wait.has_begun() && self.status.is_member() {
             // The wait must be over by the time that the replica serves.

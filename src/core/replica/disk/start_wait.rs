@@ -19,8 +19,7 @@ const REFUSAL_LASTS: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Default)]
 pub(super) struct StartWait {
-    /// The first and the last start that nobody has vouched for, this replica's own included.
-    starts: Option<(Instant, Instant)>,
+    starts: Option<Starts>,
     /// Whether this incarnation was a member of a view that worked.
     has_worked: bool,
     /// When this replica was last seen to be a witness.
@@ -30,9 +29,20 @@ pub(super) struct StartWait {
     woke: Option<Instant>,
 }
 
+/// The starts that nobody has vouched for, this replica's own included.
+#[derive(Clone, Copy, Debug)]
+struct Starts {
+    first: Instant,
+    last: Instant,
+    replicas: ReplicaSet,
+}
+
 impl StartWait {
-    pub(super) fn note_start(&mut self, now: Instant) {
-        self.starts.get_or_insert((now, now)).1 = now;
+    pub(super) fn note_start(&mut self, now: Instant, id: ReplicaId) {
+        let none = Starts { first: now, last: now, replicas: ReplicaSet::EMPTY };
+        let starts = self.starts.get_or_insert(none);
+        starts.last = now;
+        starts.replicas.insert(id);
     }
 
     pub(super) fn has_begun(&self) -> bool {
@@ -49,15 +59,16 @@ impl Replica {
             wait.woke = Some(now);
         }
         // What arrives after a pause has waited in the socket, and can show a view that has long ended.
-        let works = wait.woke.is_none_or(|woke| now.since(woke) > silence * 2)
-            && self.status.view().is_some_and(|view| self.log.delivered_through() >= view.start)
-            && self.suspects(now, &self.links(now)).is_empty();
+        let is_awake = wait.woke.is_none_or(|woke| now.since(woke) > silence * 2);
+        let has_begun =
+            self.status.view().is_some_and(|view| self.log.delivered_through() >= view.start);
+        let works = is_awake && has_begun && self.suspects(now, &self.links(now)).is_empty();
         let is_known = |id| self.peers.is_heard_or_down(id, now, silence, REFUSAL_LASTS);
         let in_touch = || self.known().filter(is_known) | ReplicaSet::of(self.me.id);
         let is_witness = works || self.is_witness(now) && self.quorum().is_met_by(in_touch());
         let wait = &mut self.own_disk.start_wait;
         wait.witnessed = is_witness.then_some(now);
-        if works {
+        if works || has_begun && wait.starts.is_some_and(|it| it.last < self.status_since) {
             (wait.starts, wait.has_worked) = (None, true);
         }
     }
@@ -67,9 +78,9 @@ impl Replica {
     }
 
     /// Another replica is heard in a new incarnation.
-    pub(in crate::core::replica) fn note_start_of_other(&mut self, now: Instant) {
+    pub(in crate::core::replica) fn note_start_of_other(&mut self, now: Instant, id: ReplicaId) {
         if !self.is_witness(now) {
-            self.own_disk.start_wait.note_start(now);
+            self.own_disk.start_wait.note_start(now, id);
         }
     }
 
@@ -101,9 +112,14 @@ impl Replica {
             && !planted!(self, HastyStart)
     }
 
+    /// None if all that have started are gone again: no old copy can take part then.
+    fn open_starts(&self, now: Instant) -> Option<Starts> {
+        self.own_disk.start_wait.starts.filter(|it| !(it.replicas & self.connected(now)).is_empty())
+    }
+
     /// The replicas without which this one neither promises nor proposes yet.
     pub(in crate::core::replica) fn awaited_at_start(&self, now: Instant) -> ReplicaSet {
-        let Some((first, _)) = self.own_disk.start_wait.starts else { return ReplicaSet::EMPTY };
+        let Some(Starts { first, .. }) = self.open_starts(now) else { return ReplicaSet::EMPTY };
         let wanted = if self.waits_for_all() || self.is_restored_and_unused() {
             self.quorum().all()
         } else if self.start_wait_lasts(first, now) {
@@ -117,7 +133,7 @@ impl Replica {
 
     /// Whether a proposal needs the promise of every replica that can give one. A late one can have the only whole log.
     pub(in crate::core::replica) fn needs_all_promises(&self, now: Instant) -> bool {
-        self.own_disk.start_wait.starts.is_some_and(|(_, last)| self.start_wait_lasts(last, now))
+        self.open_starts(now).is_some_and(|it| self.start_wait_lasts(it.last, now))
     }
 
     /// Whether `restore` made this disk, and its cluster has had no view as far as the disk knows.
@@ -139,7 +155,7 @@ impl Replica {
     /// For people; none if this replica waits for nobody.
     pub(super) fn describe_start_wait(&self, now: Instant) -> Option<String> {
         let awaited: Vec<_> = self.awaited_at_start(now).iter().collect();
-        let (first, _) = self.own_disk.start_wait.starts.filter(|_| !awaited.is_empty())?;
+        let first = self.open_starts(now).filter(|_| !awaited.is_empty())?.first;
         let awaited = in_words(&awaited);
         Some(if self.is_restored_and_unused() {
             format!("first start after a restore: waiting for {awaited}, since all are needed")
@@ -147,9 +163,7 @@ impl Replica {
             format!("--wait-for-all: it waits to hear from {awaited}")
         } else {
             let left = self.config.start_wait.saturating_sub(now.since(first)).as_secs_f64().ceil();
-            format!(
-                "it waits up to {left} s more for {awaited}, in case its own disk is an old copy"
-            )
+            format!("it waits up to {left} s more for {awaited}, in case a disk is an old copy")
         })
     }
 }
