@@ -4,7 +4,7 @@ import asyncio
 from datetime import timedelta
 
 import pytest
-from support import Fake, counts, forward
+from support import Fake, Refusal, counts, forward
 
 import ftqueue
 from ftqueue import Moved, NewItem, Source
@@ -71,12 +71,29 @@ def test_a_dead_letter_is_a_failed_job_until_it_is_retried(cluster, client):
         price.result(id)
 
 
+@pytest.mark.parametrize("queue", ["orders", "failed"])
+@pytest.mark.parametrize("which", [ftqueue.Filter(), ftqueue.Filter(error="declined"), [1]])
+def test_a_retry_sends_a_letter_back_however_it_is_named(client, queue, which):
+    client.set_queue("failed")
+    client.set_queue("orders", dead_queue="failed")
+    client.send("orders", "x")
+    client.release(client.receive("orders"), error="declined", dead=True)
+    # A worker of the dead-letter queue fails too. Its job can run again without the order.
+    client.release(client.receive("failed"), error="declined", dead=True)
+    assert client.retry_items("failed") == 1
+    assert [len(client.list_items(it, state="ready")) for it in ("orders", "failed")] == [0, 1]
+
+    assert client.change_items(queue, "retry", which) == 1
+    assert [len(client.list_items(it, state="ready")) for it in ("orders", "failed")] == [1, 0]
+
+
 def test_a_move_takes_what_was_ready_when_it_began(cluster, client):
     def move_and_refill(request):
-        answer = forward(cluster.endpoints[0], "MoveItems", request)
-        client.send("q", "late")
+        answer = forward(cluster.endpoints[0], "ChangeJobs", request)
+        late.append(client.send("q", "late"))
         return answer
 
+    late = []
     client.push("q", ["early"] * 1_105)
     with pytest.raises(ftqueue.NotFound):
         client.move_items("q", to="target")
@@ -84,9 +101,25 @@ def test_a_move_takes_what_was_ready_when_it_began(cluster, client):
         client.move_items("q", to="")
     client.set_queue("target")
     assert client.move_items("q", to="target", limit=5) == Moved(moved=5, stayed=0)
-    with Fake(MoveItems=move_and_refill, GetQueue=lambda it: forward(cluster.endpoints[0], "GetQueue", it)) as fake:
+    with Fake(ChangeJobs=move_and_refill) as fake:
         assert ftqueue.Client(fake.endpoint, timeout=120).move_items("q", to="target").moved == 1_100
-    assert [item.body for item in client.list_items("q")] == [b"late"] * 2
+    assert [item.id for item in client.list_items("q")] == late
+
+
+def test_a_move_keeps_its_limit_although_a_response_is_lost(cluster, client):
+    def lose_first_move(request):
+        answer = forward(cluster.endpoints[0], "ChangeJobs", request)
+        if not request.dry_run and not lost:
+            lost.append(answer)
+            raise Refusal("UNAVAILABLE", "NO_VIEW", outcome="unknown")
+        return answer
+
+    lost = []
+    client.push("q", ["x"] * 20)
+    client.set_queue("target")
+    with Fake(ChangeJobs=lose_first_move) as fake:
+        ftqueue.Client(fake.endpoint, timeout=120).move_items("q", to="target", limit=5)
+    assert (len(lost), client.get_queue("target").ready) == (1, 5)
 
 
 def test_a_window_keeps_keys_until_they_are_freed(client):

@@ -16,8 +16,6 @@ from ftqueue._plain import pb
         ("FreeKey", lambda it: it.free_key("q", "k"), 1),
         ("SetQueue", lambda it: it.set_queue("q"), 2),
         ("SetQueue", lambda it: it.set_queue("q", must_be_new=True), 1),
-        ("MoveItems", lambda it: it.move_items("q"), 2),
-        ("MoveItems", lambda it: it.move_items("q", limit=5), 1),
     ],
 )
 def test_a_try_of_unknown_outcome_is_repeated_only_if_that_is_safe(method, call, tries):
@@ -29,8 +27,7 @@ def test_a_try_of_unknown_outcome_is_repeated_only_if_that_is_safe(method, call,
             raise Refusal("UNAVAILABLE", "NO_VIEW", outcome="unknown")
         return pb.METHODS[method][1]()
 
-    others = {"GetQueue": lambda _: pb.GetQueueResponse()}
     ends = pytest.raises(ftqueue.Unavailable) if tries == 1 else contextlib.nullcontext()
-    with Fake(**others, **{method: fail_once}) as fake, ftqueue.Client(fake.endpoint, timeout=60) as client, ends:
+    with Fake(**{method: fail_once}) as fake, ftqueue.Client(fake.endpoint, timeout=60) as client, ends:
         call(client)
     assert len(seen) == tries

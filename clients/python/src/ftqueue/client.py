@@ -4,7 +4,7 @@ import copy
 import dataclasses
 import functools
 from collections.abc import Callable, Coroutine
-from typing import Any, Concatenate, ParamSpec, Self, TypeVar, Unpack
+from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, Self, TypeVar, Unpack, overload
 
 from ._plain import convert, find, flows, integers, items, merge, queues, topics
 from ._plain.session import Session, Shared
@@ -17,8 +17,91 @@ P = ParamSpec("P")
 T = TypeVar("T")
 
 
+class _Call(Generic[P, T]):
+    """One call, as a method of both clients. `for_asyncio` replaces its steps in `AsyncClient`."""
+
+    def __init__(
+        self,
+        call: Callable[Concatenate[Session, P], Steps[T]],
+        for_asyncio: Callable[Concatenate[Session, P], Coroutine[Any, Any, T]] | None = None,
+    ) -> None:
+        @functools.wraps(call)
+        def blocking(client: "BaseClient", /, *args: P.args, **kwargs: P.kwargs) -> T:
+            return run(call(client._session, *args, **kwargs))
+
+        @functools.wraps(for_asyncio or call)
+        async def awaited(client: "BaseClient", /, *args: P.args, **kwargs: P.kwargs) -> T:
+            if for_asyncio:
+                return await for_asyncio(client._session, *args, **kwargs)
+            return await run_async(call(client._session, *args, **kwargs))
+
+        self.blocking, self.awaited = blocking, awaited
+
+    if TYPE_CHECKING:
+
+        @overload
+        def __get__(self, client: "Client", _: object) -> Callable[P, T]: ...
+        @overload
+        def __get__(self, client: "AsyncClient", _: object) -> Callable[P, Coroutine[Any, Any, T]]: ...
+        def __get__(self, client: object, _: object) -> Any: ...
+
+
 class BaseClient:
     """What `Client` and `AsyncClient` have in common."""
+
+    send = _Call(items.send, merge.send)
+    push = _Call(items.push, merge.push)
+    commit = _Call(items.commit)
+    receive = _Call(items.receive)
+    ack = _Call(items.ack)
+    renew = _Call(items.renew)
+    check_leases = _Call(items.check_leases)
+    release = _Call(items.release)
+    add_tracebacks = _Call(items.add_tracebacks)
+
+    set_queue = _Call(queues.set_queue)
+    get_queue = _Call(queues.get_queue)
+    get_annotations = _Call(queues.get_annotations)
+    delete_queue = _Call(queues.delete_queue)
+    list_queues = _Call(queues.list_queues)
+    list_items = _Call(queues.list_items)
+    get_item = _Call(queues.get_item)
+    get_job = _Call(get_job)
+    remove_items = _Call(find.remove_items)
+    retry_items = _Call(find.retry_items)
+    move_items = _Call(find.move_items)
+    set_schedule = _Call(queues.set_schedule)
+    delete_schedule = _Call(queues.delete_schedule)
+    list_schedules = _Call(queues.list_schedules)
+    status = _Call(queues.status)
+
+    publish = _Call(topics.publish)
+    subscribe = _Call(topics.subscribe)
+    unsubscribe = _Call(topics.unsubscribe)
+    list_subscriptions = _Call(topics.list_subscriptions)
+
+    find_items = _Call(find.find_items)
+    change_items = _Call(find.change_items)
+    move_items_by_id = _Call(find.move_items_by_id)
+    get_key = _Call(find.get_key)
+    free_key = _Call(find.free_key)
+    free_all_keys = _Call(find.free_all_keys)
+
+    save = _Call(flows.save)
+    read_archive = _Call(flows.read_archive)
+    list_results = _Call(flows.list_results)
+    find_children = _Call(flows.find_children)
+    send_signal = _Call(flows.send_signal)
+    cancel_flow = _Call(flows.cancel_flow)
+    retry_flow = _Call(flows.retry_flow)
+
+    qcreate = _Call(integers.qcreate)
+    qdestroy = _Call(integers.qdestroy)
+    qid = _Call(integers.qid)
+    qpush = _Call(integers.qpush)
+    qpop = _Call(integers.qpop)
+    qtop = _Call(integers.qtop)
+    qsize = _Call(integers.qsize)
 
     def __init__(self, endpoints: Endpoints = None, **options: Unpack[ClientOptions]) -> None:
         """Connects at the first call.
@@ -64,93 +147,11 @@ class BaseClient:
         return f"{type(self).__name__}({','.join(self._endpoints)!r})"
 
 
-def _blocking(call: Callable[Concatenate[Session, P], Steps[T]]) -> Callable[Concatenate[BaseClient, P], T]:
-    @functools.wraps(call)
-    def method(self: BaseClient, /, *args: P.args, **kwargs: P.kwargs) -> T:
-        return run(call(self._session, *args, **kwargs))
-
-    return method
-
-
-def _awaited(
-    call: Callable[Concatenate[Session, P], Steps[T]],
-) -> Callable[Concatenate[BaseClient, P], Coroutine[Any, Any, T]]:
-    @functools.wraps(call)
-    async def method(self: BaseClient, /, *args: P.args, **kwargs: P.kwargs) -> T:
-        return await run_async(call(self._session, *args, **kwargs))
-
-    return method
-
-
-def _with_session(
-    call: Callable[Concatenate[Session, P], Coroutine[Any, Any, T]],
-) -> Callable[Concatenate[BaseClient, P], Coroutine[Any, Any, T]]:
-    @functools.wraps(call)
-    async def method(self: BaseClient, /, *args: P.args, **kwargs: P.kwargs) -> T:
-        return await call(self._session, *args, **kwargs)
-
-    return method
-
-
 class Client(BaseClient):
     """Calls a cluster, and goes to another replica when one fails. A request that it repeats counts once.
 
     Threads can share it, and it works after `fork`. Every call can raise `ftqueue.Error`.
     """
-
-    send = _blocking(items.send)
-    push = _blocking(items.push)
-    commit = _blocking(items.commit)
-    receive = _blocking(items.receive)
-    ack = _blocking(items.ack)
-    renew = _blocking(items.renew)
-    check_leases = _blocking(items.check_leases)
-    release = _blocking(items.release)
-    add_tracebacks = _blocking(items.add_tracebacks)
-
-    set_queue = _blocking(queues.set_queue)
-    get_queue = _blocking(queues.get_queue)
-    get_annotations = _blocking(queues.get_annotations)
-    delete_queue = _blocking(queues.delete_queue)
-    list_queues = _blocking(queues.list_queues)
-    list_items = _blocking(queues.list_items)
-    get_item = _blocking(queues.get_item)
-    get_job = _blocking(get_job)
-    remove_items = _blocking(find.remove_items)
-    retry_items = _blocking(find.retry_items)
-    move_items = _blocking(queues.move_items)
-    set_schedule = _blocking(queues.set_schedule)
-    delete_schedule = _blocking(queues.delete_schedule)
-    list_schedules = _blocking(queues.list_schedules)
-    status = _blocking(queues.status)
-
-    publish = _blocking(topics.publish)
-    subscribe = _blocking(topics.subscribe)
-    unsubscribe = _blocking(topics.unsubscribe)
-    list_subscriptions = _blocking(topics.list_subscriptions)
-
-    find_items = _blocking(find.find_items)
-    change_items = _blocking(find.change_items)
-    move_items_by_id = _blocking(find.move_items_by_id)
-    get_key = _blocking(find.get_key)
-    free_key = _blocking(find.free_key)
-    free_all_keys = _blocking(find.free_all_keys)
-
-    save = _blocking(flows.save)
-    read_archive = _blocking(flows.read_archive)
-    list_results = _blocking(flows.list_results)
-    find_children = _blocking(flows.find_children)
-    send_signal = _blocking(flows.send_signal)
-    cancel_flow = _blocking(flows.cancel_flow)
-    retry_flow = _blocking(flows.retry_flow)
-
-    qcreate = _blocking(integers.qcreate)
-    qdestroy = _blocking(integers.qdestroy)
-    qid = _blocking(integers.qid)
-    qpush = _blocking(integers.qpush)
-    qpop = _blocking(integers.qpop)
-    qtop = _blocking(integers.qtop)
-    qsize = _blocking(integers.qsize)
 
 
 class AsyncClient(BaseClient):
@@ -162,56 +163,9 @@ class AsyncClient(BaseClient):
     async def __aexit__(self, *_: object) -> None:
         self.close()
 
-    send = _with_session(merge.send)
-    push = _with_session(merge.push)
-    commit = _awaited(items.commit)
-    receive = _awaited(items.receive)
-    ack = _awaited(items.ack)
-    renew = _awaited(items.renew)
-    check_leases = _awaited(items.check_leases)
-    release = _awaited(items.release)
-    add_tracebacks = _awaited(items.add_tracebacks)
 
-    set_queue = _awaited(queues.set_queue)
-    get_queue = _awaited(queues.get_queue)
-    get_annotations = _awaited(queues.get_annotations)
-    delete_queue = _awaited(queues.delete_queue)
-    list_queues = _awaited(queues.list_queues)
-    list_items = _awaited(queues.list_items)
-    get_item = _awaited(queues.get_item)
-    get_job = _awaited(get_job)
-    remove_items = _awaited(find.remove_items)
-    retry_items = _awaited(find.retry_items)
-    move_items = _awaited(queues.move_items)
-    set_schedule = _awaited(queues.set_schedule)
-    delete_schedule = _awaited(queues.delete_schedule)
-    list_schedules = _awaited(queues.list_schedules)
-    status = _awaited(queues.status)
-
-    publish = _awaited(topics.publish)
-    subscribe = _awaited(topics.subscribe)
-    unsubscribe = _awaited(topics.unsubscribe)
-    list_subscriptions = _awaited(topics.list_subscriptions)
-
-    find_items = _awaited(find.find_items)
-    change_items = _awaited(find.change_items)
-    move_items_by_id = _awaited(find.move_items_by_id)
-    get_key = _awaited(find.get_key)
-    free_key = _awaited(find.free_key)
-    free_all_keys = _awaited(find.free_all_keys)
-
-    save = _awaited(flows.save)
-    read_archive = _awaited(flows.read_archive)
-    list_results = _awaited(flows.list_results)
-    find_children = _awaited(flows.find_children)
-    send_signal = _awaited(flows.send_signal)
-    cancel_flow = _awaited(flows.cancel_flow)
-    retry_flow = _awaited(flows.retry_flow)
-
-    qcreate = _awaited(integers.qcreate)
-    qdestroy = _awaited(integers.qdestroy)
-    qid = _awaited(integers.qid)
-    qpush = _awaited(integers.qpush)
-    qpop = _awaited(integers.qpop)
-    qtop = _awaited(integers.qtop)
-    qsize = _awaited(integers.qsize)
+# Both get plain functions, so that `help` and `unittest.mock` see methods.
+for _name, _call in vars(BaseClient).items():
+    if isinstance(_call, _Call):
+        setattr(Client, _name, _call.blocking)
+        setattr(AsyncClient, _name, _call.awaited)

@@ -4,7 +4,7 @@ import dataclasses
 import operator
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import UTC, datetime, timedelta
-from typing import Any, cast, get_args
+from typing import Any, TypeVar, cast, get_args
 
 from google.protobuf.duration_pb2 import Duration
 
@@ -32,6 +32,8 @@ from ..values import (
     Subscription,
 )
 from . import pb
+
+T = TypeVar("T")
 
 MAX_ITEMS = 100
 MAX_BYTES = 1 << 20
@@ -89,6 +91,20 @@ def _length(time: Duration) -> float:
 
 def _time(message: Any, field: str) -> datetime | None:
     return datetime.fromtimestamp(_length(getattr(message, field)), UTC) if message.HasField(field) else None
+
+
+def value(kind: type[T], message: Any, **given: Any) -> T:
+    """Makes a dataclass. The fields that are not given are numbers, texts or times, with the same names in the message."""
+    for field in dataclasses.fields(cast(Any, kind)):
+        if (name := field.name) in given:
+            continue
+        if not (inner := message.DESCRIPTOR.fields_by_name[name].message_type):
+            given[name] = getattr(message, name)
+        elif inner.name == "Timestamp":
+            given[name] = _time(message, name)
+        elif message.HasField(name) or field.default is not None:
+            given[name] = _length(getattr(message, name))
+    return kind(**given)
 
 
 def state(name: State | None) -> str | None:
@@ -230,7 +246,7 @@ def item(message: pb.Item) -> Item:
         body_lost=message.body_lost,
         waits_for=message.waits_for or None,
         topic=message.topic,
-        source=_source(message.source) if message.HasField("source") else None,
+        source=value(Source, message.source) if message.HasField("source") and message.source.queue else None,
         move_time=_time(message, "move_time"),
         task=message.task or headers.get("task", ""),
         suspect=message.suspect,
@@ -250,38 +266,25 @@ def item(message: pb.Item) -> Item:
     return frozen(draft)
 
 
-def _source(message: pb.Source) -> Source | None:
-    return Source(queue=message.queue, id=message.id, attempts=message.attempts) if message.queue else None
-
-
 def failure(message: pb.Failure) -> Failure:
-    same = {name: getattr(message, name) for name in ("queue", "id", "task", "key", "error", "attempts")}
-    return Failure(cause=_CAUSES.get(message.cause, "failed"), **same)
+    return value(Failure, message, cause=_CAUSES.get(message.cause, "failed"))
 
 
 def saved(message: pb.Saved) -> Saved:
-    return Saved(
-        version=message.version,
-        checkpoint=message.checkpoint,
-        progress=Progress(message.progress.done, message.progress.total) if message.HasField("progress") else None,
-        children=children(message.children),
+    return value(
+        Saved,
+        message,
+        progress=value(Progress, message.progress) if message.HasField("progress") else None,
+        children=value(Children, message.children),
         wait=message.wait if message.HasField("wait") else None,
-        signals=tuple(
-            Signal(number=it.number, name=it.name, body=it.body, sender=it.sender, send_time=_time(it, "send_time"))
-            for it in message.signals
-        ),
+        signals=tuple(value(Signal, it) for it in message.signals),
         wait_for=_signal_wait(message.wait_for) if message.HasField("wait_for") else None,
-        archive_bytes=message.archive_bytes,
     )
 
 
 def _signal_wait(message: pb.SignalWait) -> SignalWait:
-    state, others = _WAIT_STATES.get(message.state, "waiting"), tuple(message.other_names)
-    return SignalWait(name=message.name, state=state, end_time=_time(message, "end_time"), other_names=others)
-
-
-def children(message: pb.Children) -> Children:
-    return Children(**{name: getattr(message, name) for name in Children.__annotations__})
+    state = _WAIT_STATES.get(message.state, "waiting")
+    return value(SignalWait, message, state=state, other_names=tuple(message.other_names))
 
 
 def item_filter(filter: Filter) -> pb.ItemFilter:
@@ -319,71 +322,27 @@ def key(message: pb.GetKeyResponse) -> Key:
 
 
 def _policy(message: pb.Policy) -> Policy:
-    policy = {name: getattr(message, name) for name in Policy.__annotations__}
-    policy |= {name: _length(policy[name]) for name in _DURATIONS}
-    for name in _RATES:
-        rate = policy[name]
-        policy[name] = Rate(rate.count, _length(rate.period), rate.burst) if rate.count else None
-    return Policy(**policy)
+    rates = {name: getattr(message, name) for name in _RATES}
+    given = {name: Rate(it.count, _length(it.period), it.burst) if it.count else None for name, it in rates.items()}
+    return value(Policy, message, **given)
 
 
 def _overrides(message: pb.Overrides) -> Overrides:
-    return Overrides(
-        settings=tuple("lease" if name == _OVERRIDES["lease"] else name for name in message.settings),
-        paused=message.paused,
-        lease=_length(message.lease_duration),
-        max_attempts=message.max_attempts,
-        policy=_policy(message.policy),
+    names = tuple("lease" if name == _OVERRIDES["lease"] else name for name in message.settings)
+    return value(
+        Overrides, message, settings=names, lease=_length(message.lease_duration), policy=_policy(message.policy)
     )
 
 
 def queue(message: pb.Queue) -> Queue:
-    return Queue(
-        name=message.name,
-        queue_id=message.queue_id,
-        paused=message.paused,
-        lease=_length(message.lease_duration),
-        max_attempts=message.max_attempts,
-        ready=message.ready,
-        leased=message.leased,
-        delayed=message.delayed,
-        dead=message.dead,
-        bytes=message.bytes,
-        children=message.children,
-        waiting_parents=message.waiting_parents,
-        waiting_for_signals=message.waiting_for_signals,
-        policy=_policy(message.policy) if message.HasField("policy") else None,
-        overrides=_overrides(message.overrides) if message.HasField("overrides") else None,
-        default_attempts=message.default_attempts,
-    )
+    policy = _policy(message.policy) if message.HasField("policy") else None
+    overrides = _overrides(message.overrides) if message.HasField("overrides") else None
+    return value(Queue, message, lease=_length(message.lease_duration), policy=policy, overrides=overrides)
 
 
 def subscription(message: pb.Subscription) -> Subscription:
-    return Subscription(queue=message.queue, pattern=message.pattern, lossy=message.lossy)
+    return value(Subscription, message)
 
 
 def schedule(message: pb.Schedule) -> Schedule:
-    new = message.item
-    ttl = _length(new.ttl) if new.HasField("ttl") else None
-    return Schedule(
-        queue=message.queue,
-        name=message.name,
-        cron=message.cron,
-        time_zone=message.time_zone,
-        item=NewItem(
-            new.body,
-            headers=dict(new.headers),
-            group=new.group,
-            key=new.key,
-            replace=new.replace,
-            priority=new.priority,
-            ttl=ttl,
-            key_scope=new.key_scope,
-            max_age=_length(new.max_age) or None,
-            max_delay=_length(new.max_delay) or None,
-        ),
-        next_time=_time(message, "next_time"),
-        last_time=_time(message, "last_time"),
-        skipped=message.skipped,
-        last_skipped_time=_time(message, "last_skipped_time"),
-    )
+    return value(Schedule, message, item=value(NewItem, message.item, headers=dict(message.item.headers)))

@@ -3,7 +3,7 @@
 import dataclasses
 import logging
 from collections.abc import Iterable
-from typing import get_args
+from typing import Any, get_args
 
 from .._logger import log
 from ..values import Change, Filter, Item, Key, Moved, Page, State
@@ -46,8 +46,9 @@ def change_items(
     It takes no job that is sent after it has begun, and retries none that has run since. So each is changed once.
     After a failover the count can be too low. A filter on more than `state`, `key` and `cause` needs the right `read`.
 
-    A retry also moves the queue's dead letters back that match or had these ids, unless the filter is `Filter()`.
-    They get new ids. It takes cancelled and expired jobs only by their ids, or by a filter with a key or a cause.
+    A retry also sends dead letters back to their source, with new ids: those that died in this queue, and those that
+    lie in it. `retry_items` revives a dead-letter queue's own failures in place.
+    It takes cancelled and expired jobs only by their ids, or by a filter with a key or a cause.
     A cancel takes failure handlers only by their ids or their task. The log says what was left out, and why.
 
     Args:
@@ -62,7 +63,7 @@ def change_items(
     if (mode := convert.retry_mode(from_start, resume)) and not is_retry:
         raise TypeError("from_start and resume are only for a retry")
     request = pb.ChangeJobsRequest(queue=queue, change=f"CHANGE_{change.upper()}", mode=mode)
-    request.without_letters = not is_retry or which == Filter()
+    request.without_letters = not is_retry
     if isinstance(which, Filter) and which.state is None and not is_retry:
         # Without states, a cancel would leave the dead jobs, and a removal of all jobs would free their keys too.
         which = dataclasses.replace(which, state=get_args(State))
@@ -129,6 +130,23 @@ def _all_pages(session: Session, request: pb.ChangeJobsRequest) -> Steps[pb.Chan
     return page
 
 
+def move_items(session: Session, queue: str, *, to: str | None = None, limit: int | None = None) -> Steps[Moved]:
+    """Moves ready items, by rising id: all, or `limit`. They become new items, without attempts.
+
+    It takes no item that arrives after it has begun, so it ends even if they die again and come back. No item is lost
+    or doubled, but after a failover more can have moved than it counts. If it raises, what has moved stays so.
+
+    Args:
+        to: The queue that gets them, which must exist. By default each goes back to the queue of its `source`.
+
+    Raises:
+        Full: A target cannot take all of them.
+    """
+    if limit is not None and limit < 1:
+        raise ValueError("limit must be positive, or None for all")
+    return _move(session, queue, Filter(state="ready"), to, limit=limit)
+
+
 def move_items_by_id(
     session: Session,
     queue: str,
@@ -143,10 +161,14 @@ def move_items_by_id(
     Without `to`, this retries chosen dead letters, and `retry_flow` explains `from_start` and `resume`.
     A filter on more than `state`, `key` and `cause` needs the right `read`. The log says why items have stayed.
     """
+    return _move(session, queue, which, to, mode=convert.retry_mode(from_start, resume))
+
+
+def _move(session: Session, queue: str, which: Filter | Iterable[int], to: str | None, **fields: Any) -> Steps[Moved]:
+    # A variable that is empty by mistake must not send the items elsewhere.
     if to == "":
         raise ValueError("to cannot be empty: leave it out to move the items back to their sources")
-    mode = convert.retry_mode(from_start, resume)
-    request = pb.ChangeJobsRequest(queue=queue, change="CHANGE_MOVE", to_queue=to, mode=mode)
+    request = pb.ChangeJobsRequest(queue=queue, change="CHANGE_MOVE", to_queue=to, **fields)
     responses = yield from _change(session, request, which)
     moved, skipped = sum(it.changed for it in responses), sum(it.skipped for it in responses)
     left_out = sum(left.count for it in responses for left in it.left_out)

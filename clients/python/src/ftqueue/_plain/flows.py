@@ -77,7 +77,7 @@ def save(
         detached=detached,
         recovers=recovers,
     )
-    return convert.children((yield from session.call("Save", request)).children)
+    return convert.value(Children, (yield from session.call("Save", request)).children)
 
 
 def read_archive(session: Session, lease: Item | int, offset: int = 0, *, of_failure: bool = False) -> Steps[bytes]:
@@ -107,8 +107,9 @@ def list_results(session: Session, of: Item | int | JobId, *, after: int = 0, li
         request = pb.ListResultsRequest(lease=convert.lease(of), after=after, page_size=limit)
     page = yield from session.call("ListResults", request)
     results = [ChildResult(number=each.number, body=each.body) for each in page.results]
+    children = convert.value(Children, page.children)
     first = convert.failure(page.first_failure) if page.HasField("first_failure") else None
-    return ResultPage(results=results, more=page.more, children=convert.children(page.children), first_failure=first)
+    return ResultPage(results=results, more=page.more, children=children, first_failure=first)
 
 
 def verdict(session: Session, item: Item, after: int, join: pb.Join) -> Steps[pb.Verdict | None]:

@@ -7,7 +7,7 @@ from google.protobuf.json_format import MessageToDict
 
 from .._logger import log
 from ..errors import NotFound
-from ..values import Item, Moved, NewItem, Page, Queue, QueueSettings, Schedule, State
+from ..values import Item, NewItem, Page, Queue, QueueSettings, Schedule, State
 from . import convert, pb
 from .session import Session
 from .steps import Steps
@@ -120,42 +120,6 @@ def warn_of_dead(queue: str, left: Iterable[pb.LeftDead]) -> None:
     """The other jobs were retried, and the caller needs their count. So this is no error."""
     for why in why_dead(queue, left):
         log.warning("%s", why)
-
-
-def move_items(session: Session, queue: str, *, to: str | None = None, limit: int | None = None) -> Steps[Moved]:
-    """Moves ready items, by rising id: all, or `limit`. They become new items, without attempts.
-
-    It takes no more items than were ready at first, so it ends even if they die again and come back. No item is lost or
-    doubled, but after a failover more can have moved than it counts. If it raises, what earlier steps did stays.
-
-    Args:
-        to: The queue that gets them, which must exist. By default each goes back to the queue of its `source`.
-        limit: It is never exceeded. So a step of unknown outcome raises, and is not repeated.
-
-    Raises:
-        Full: A target cannot take all of a step, which has up to 1,000 items.
-    """
-    # A variable that is empty by mistake must not send the items elsewhere.
-    if to == "":
-        raise ValueError("to cannot be empty: leave it out to move the items back to their sources")
-    if limit is not None and limit < 1:
-        raise ValueError("limit must be positive, or None for all")
-    ready = (yield from session.call("GetQueue", pb.GetQueueRequest(queue=queue))).queue.ready
-    request = pb.MoveItemsRequest(queue=queue, to_queue=to)
-    moved, stayed, skipped, left = 0, 0, 0, min(ready, limit or ready)
-    dead: list[pb.LeftDead] = []
-    while True:
-        # An empty queue gets one call too, which reports a missing target or right.
-        request.page_size = min(max(left, 1), MAX_TOUCHED)
-        # A repeat moves a further page. That does no harm if all pages must move.
-        page = yield from session.call("MoveItems", request, repeatable=limit is None)
-        moved, stayed, skipped = moved + page.moved, stayed + page.stayed, skipped + page.skipped
-        dead += page.left_dead
-        left = min(ready - moved - stayed, (limit or ready) - moved)
-        if left <= 0 or not page.next_page_token:
-            warn_of_dead(queue, dead)
-            return Moved(moved=moved, stayed=stayed, skipped=skipped)
-        request.page_token = page.next_page_token
 
 
 def set_schedule(
