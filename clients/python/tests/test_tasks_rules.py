@@ -282,8 +282,9 @@ def test_a_task_has_its_own_retry_delays(ftqueue_fake, options, delays):
     assert [(b - a).total_seconds() for a, b in itertools.pairwise(times)] == pytest.approx(delays, abs=1.5)
 
 
-def test_a_worker_adds_jitter_to_the_retry_delay_of_a_task_but_not_to_a_chosen_one(shared):
+def test_a_worker_adds_declared_jitter_to_the_retry_delay_of_a_task_but_not_to_a_chosen_one(shared):
     app = ftqueue.App()
+    app.queue("default", retry_jitter=True)
 
     @app.task(retry_delay=1000)
     def fail(job, delay=None):

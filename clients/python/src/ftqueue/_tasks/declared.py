@@ -70,7 +70,7 @@ class Declared:
             return back
         settings = self.settings.get(job.item.queue, QueueSettings()) | own
         first, longest = settings.get("retry_delay") or 1, settings.get("max_retry_delay") or 600
-        has_jitter = can_jitter and settings.get("retry_jitter") is not False
+        has_jitter = can_jitter and settings.get("retry_jitter", False)
         return outcome.with_retry_delay(
             job, back, convert.seconds(first), convert.seconds(longest), has_jitter=has_jitter
         )
