@@ -126,21 +126,21 @@ def test_a_cancelled_run_gives_each_begun_payment_its_handler_and_then_its_own(a
 
 
 @pytest.mark.parametrize("cause", ["expired", "cancelled"])
-def test_no_child_runs_after_its_parent_was_undone(app, books, work, cause):
+def test_no_child_runs_after_its_parent_was_undone(ftqueue_fake, books, cause):
+    app = ftqueue.App()
     hotel = app.task(lambda job: books.append("hotel reserved"), name="hotel", queue="hotels")
 
-    # The ttl must outlast the start of a worker, which takes seconds on a busy machine.
-    @app.task(on_failure=noting(books, "booking undone"), ttl=12 if cause == "expired" else None)
+    @app.task(on_failure=noting(books, "booking undone"), ttl=3 if cause == "expired" else None)
     def booking(job):
         job.join(job.spawn("hotel", [hotel.child()]))
 
-    app.declare()
     id = booking.send()
-    work(lambda: booking.status(id).children.total, queues=["default"])
+    ftqueue_fake.run(app, queues=["default"])
+    assert (booking.status(id).children.live, books) == (1, [])
     if cause == "cancelled":
         app.client.change_items("default", "cancel", [id])
-    work(lambda: books, queues=["default"])
-    work()
+    ftqueue_fake.run(app, queues=["default"], duration=4)
+    ftqueue_fake.run(app)
     assert books == [f"booking undone: {cause}"]
 
 
