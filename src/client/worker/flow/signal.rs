@@ -17,7 +17,7 @@ use crate::net::proto::{SaveRequest, SignalWait};
 
 const LONGEST_WAIT: Duration = Duration::from_secs(366 * 86_400);
 /// How long a signal waits for a worker that can read it.
-const PATIENCE: Duration = Duration::from_secs(3_600);
+const UNREADABLE_SIGNAL_KEPT: Duration = Duration::from_secs(3_600);
 
 /// What has ended a [wait](Flow::wait_for).
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -176,7 +176,7 @@ impl Flow {
     ) -> Result<(), Release> {
         let (mut held, now) = (None, SystemTime::now());
         for (signal, why) in misfits {
-            if signal.send_time.is_some_and(|it| now < it + PATIENCE)
+            if signal.send_time.is_some_and(|it| now < it + UNREADABLE_SIGNAL_KEPT)
                 && deadline.is_none_or(|it| now < it)
             {
                 held = Some(format!("the signal {why}"));

@@ -19,7 +19,7 @@ use crate::server::callers::Right;
 
 const SHORTEST: Duration = Duration::from_secs(1);
 /// From this age on, the attempts of a job count again, unless it has a checkpoint. That one can wake at any age.
-const PATIENCE: Duration = Duration::from_hours(24);
+const FREE_OF_ATTEMPTS_FOR: Duration = Duration::from_hours(24);
 /// No number of other misfits delays one for longer.
 const LONGEST_TURN: Duration = Duration::from_mins(10);
 
@@ -49,7 +49,7 @@ fn delay_of(job: &Item, misfit: Misfit, now: u64) -> Option<Duration> {
     let age = Duration::from_millis(now.saturating_sub(since));
     let has_checkpoint = job.flow.as_ref().is_some_and(|it| it.checkpoint().is_some());
     let longest = Duration::from_secs(if misfit == Misfit::Room { 10 } else { 60 });
-    (misfit == Misfit::Room || has_checkpoint || age < PATIENCE)
+    (misfit == Misfit::Room || has_checkpoint || age < FREE_OF_ATTEMPTS_FOR)
         .then(|| (age / 10).clamp(SHORTEST, longest))
 }
 
