@@ -29,6 +29,11 @@ async fn main() -> Result<(), Box<dyn Error>> {
     if let Ok(seconds) = env::var("TIME_LIMIT") {
         worker = worker.time_limit(Duration::from_secs(seconds.parse()?));
     }
+    if let Ok(seconds) = env::var("RETRY_DELAY") {
+        let first = Duration::from_secs(seconds.parse()?);
+        worker =
+            worker.retry_delays("fail", first..=3 * first).retry_delays("retry", first..=first);
+    }
     if let Ok(seconds) = env::var("MAX_BACKOFF") {
         worker = worker.max_backoff(Duration::from_secs(seconds.parse()?));
     }
@@ -211,11 +216,15 @@ async fn play(job: &Flow, calls: &Value, outcomes: &mut Vec<Value>) -> Result<()
             if call["lazy"] == true {
                 let read = iter::once_with(|| note("input", job).map(|()| inputs));
                 job.spawn(options, read.flatten().flatten(), task("square")).await?;
+            } else if call["keyed"] == true {
+                job.spawn(options, inputs, |n| task("square")(n).key(format!("n{n}"))).await?;
             } else {
                 job.spawn(options, inputs, task("square")).await?;
             }
         } else if let Some(name) = call["send"].as_str() {
             job.send(name, "other", task("square")(3)).await?;
+        } else if call["follow"] == true {
+            job.then("other", [task("square")(3)]);
         } else if call["join"] == true {
             outcomes.push(job.join::<u64>().await?.iter().sum::<u64>().into());
         }

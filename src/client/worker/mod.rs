@@ -17,7 +17,9 @@ mod suspects;
 mod tracebacks;
 mod trouble;
 
+use std::collections::HashMap;
 use std::fmt;
+use std::ops::RangeInclusive;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -89,6 +91,7 @@ pub struct Worker {
     batch_queues: Vec<String>,
     /// The tasks that have a failure handler.
     handled: Vec<String>,
+    retry_delays: HashMap<String, RangeInclusive<Duration>>,
     name: String,
     parallel: usize,
     lease: Option<Duration>,
@@ -111,6 +114,7 @@ impl Worker {
             queues,
             batch_queues: Vec::new(),
             handled: Vec::new(),
+            retry_delays: HashMap::new(),
             name: name::of_this_process(),
             parallel: 1,
             lease: None,
@@ -182,6 +186,24 @@ impl Worker {
     #[must_use]
     pub fn on_failure(self, tasks: impl IntoIterator<Item = impl Into<String>>) -> Self {
         Self { handled: tasks.into_iter().map(Into::into).collect(), ..self }
+    }
+
+    /// Gives a [task](Job::task) its own retry delays, in place of those of its queue, except after a crash. The delay after a job's
+    /// first failed attempt is the start of the range. It doubles up to the end, without jitter.
+    ///
+    /// # Panics
+    /// If the range is empty, or not within 1 s to 12 h.
+    #[must_use]
+    pub fn retry_delays(
+        mut self,
+        task: impl Into<String>,
+        range: RangeInclusive<Duration>,
+    ) -> Self {
+        let allowed = Duration::from_secs(1)..=Duration::from_hours(12);
+        let fits = allowed.contains(range.start()) && allowed.contains(range.end());
+        assert!(fits && !range.is_empty(), "retry delays must rise within 1 s to 12 h: {range:?}");
+        self.retry_delays.insert(task.into(), range);
+        self
     }
 
     /// Calls `tell` for each trouble. Renewals wait for it, so it must not block, as a write to a full pipe does.
@@ -515,6 +537,7 @@ impl fmt::Debug for Worker {
             queues,
             batch_queues,
             handled,
+            retry_delays,
             name,
             parallel,
             lease,
@@ -530,6 +553,7 @@ impl fmt::Debug for Worker {
             .field("queues", queues)
             .field("batch_queues", batch_queues)
             .field("on_failure", handled)
+            .field("retry_delays", retry_delays)
             .field("name", name)
             .field("parallel", parallel)
             .field("lease", lease)

@@ -20,7 +20,10 @@ impl Worker {
             first
         });
         let item = first.as_ref().unwrap_or(job);
-        let (traceback, release) = (traceback_of(&release), within_limit(release));
+        let (traceback, mut release) = (traceback_of(&release), within_limit(release));
+        if !release.untried && !release.dead {
+            release.delay = release.delay.or_else(|| self.retry_delay(item));
+        }
         let why = release.summary.as_ref().unwrap_or(&release.error);
         if !release.untried {
             let is_last = release.dead || job.has_no_attempt_after(item.attempts);
@@ -46,6 +49,13 @@ impl Worker {
         if let Some(text) = traceback {
             attempt.shared.tracebacks.add(&item.queue, item.lease, text);
         }
+    }
+
+    /// `None` leaves the delay to the job's queue.
+    fn retry_delay(&self, job: &Job) -> Option<Duration> {
+        let range = self.retry_delays.get(job.task()?)?;
+        let factor = 2_u32.saturating_pow(job.attempts.saturating_sub(1));
+        Some(range.start().saturating_mul(factor).min(*range.end()))
     }
 }
 

@@ -4,7 +4,8 @@ import re
 import time
 
 import ftqueue
-from bench import DAY, only
+import pytest
+from bench import DAY, QUEUE, only
 
 
 def test_a_healthy_job_does_not_wait_for_100_that_fail(bench):
@@ -73,3 +74,15 @@ def test_a_retry_can_wait_for_a_day(bench):
     job = bench.until_released(id)
     assert (job.state, job.attempts) == ("delayed", 1)
     assert DAY - 300 < job.time_left <= DAY + 1
+
+
+@only("supervisor", "python", "rust", "go", "typescript")
+def test_the_retry_delay_of_a_task_doubles_up_to_its_limit_unless_the_job_chooses_one(bench):
+    [failing], [choosing] = bench.send("fail"), bench.send("retry", seconds=600)
+    bench.start(retry_delay=3600)
+    assert 500 < bench.until_released(choosing).time_left <= 600
+    for attempt, hours in enumerate([1, 2, 3, 3], 1):
+        bench.until("it begins", lambda attempt=attempt: ("begin", failing, attempt) in bench.notes("begin"))
+        job = bench.until("it waits", lambda: (job := bench.client.get_item(QUEUE, id=failing)).state == "delayed" and job)
+        assert job.time_left / 3600 == pytest.approx(hours, abs=0.05)
+        bench.client.change_items(QUEUE, "retry_now", [failing])

@@ -164,13 +164,17 @@ const players = {
     while ((await job.waitFor(loop)) !== "end") count++;
     return [count];
   },
+  follow(job) {
+    job.followUp(tasks.square, { n: 3 }, { queue: "other" });
+    return [];
+  },
   added: (job, call) => play(job, job.added(call.added) ? call.then : call.else),
-  async spawn(job, { spawn, count, queue, lazy }) {
+  async spawn(job, { spawn, count, queue, lazy, keyed }) {
     const read = () => {
       note("input", job);
       return numbers(count);
     };
-    await job.spawn(spawn, tasks.square, lazy ? read : numbers(count), { queue });
+    await job.spawn(spawn, tasks.square, lazy ? read : numbers(count), { queue, key: keyed && (({ n }) => `n${n}`) });
     return [];
   },
   join: async (job) => [(await job.join()).reduce((sum, n) => sum + n, 0)],
@@ -187,6 +191,8 @@ for (const [name, handler] of Object.entries(handlers)) {
     timeLimit: name === "patient" ? undefined : setting("TIME_LIMIT"),
     maxAttempts: Number(process.env.MAX_ATTEMPTS ?? 0),
     keepResult: setting("KEEP_RESULT"),
+    retryDelay: setting("RETRY_DELAY"),
+    maxRetryDelay: process.env.RETRY_DELAY && `${3 * process.env.RETRY_DELAY}s`,
     batch: name === "total",
     parse: name === "square" ? onlyN : undefined,
   });

@@ -27,7 +27,11 @@ def note(what, job):
 
 
 def task(function):
-    @app.task(name=function.__name__, **setting("TIME_LIMIT"), **setting("MAX_ATTEMPTS"), **setting("KEEP_RESULT"))
+    options = setting("TIME_LIMIT") | setting("MAX_ATTEMPTS") | setting("KEEP_RESULT") | setting("RETRY_DELAY")
+    if "retry_delay" in options:
+        options["max_retry_delay"] = 3 * options["retry_delay"]
+
+    @app.task(name=function.__name__, **options)
     def noted(job):
         note("begin", job)
         function(job, float(job.item.headers["seconds"]))
@@ -76,6 +80,15 @@ def listen(job, seconds):
     with ours, theirs:
         ours.settimeout(seconds)
         ours.recv(1)
+
+
+@task
+def overhear(job, seconds):
+    try:
+        os.close(os.open(f"pipe-{job.attempts}", os.O_RDONLY))
+        note("woke", job)
+    finally:
+        note("left", job)
 
 
 @task
@@ -244,12 +257,15 @@ def outcomes(job, call):
         case {"added": name}:
             yield from played(job, call.get("then" if job.added(name) else "else", []))
         case {"spawn": name, "count": count}:
-            children = [square.using(queue=call.get("queue", "jobs")).child(n) for n in range(count)]
+            task = square.using(queue=call.get("queue", "jobs"))
+            children = [task.using(key=f"n{n}" if call.get("keyed") else "").child(n) for n in range(count)]
             job.spawn(name, (lambda start: note("input", job) or children[start:]) if call.get("lazy") else children)
         case {"join": _}:
             yield sum(job.join())
         case {"send": name}:
             job.send(name, square.using(queue="other"), 3)
+        case {"follow": _}:
+            job.then(square.using(queue="other"), 3)
 
 
 def step_outcomes(job, call):

@@ -95,6 +95,9 @@ func main() {
 
 func task[A any](name string, function func(context.Context, *ftqueue.Job, A) (any, error), options ...ftqueue.TaskOption) {
 	attempts, _ := strconv.Atoi(os.Getenv("MAX_ATTEMPTS"))
+	if first := seconds(os.Getenv("RETRY_DELAY")); first > 0 {
+		options = append(options, ftqueue.RetryDelay(first), ftqueue.MaxRetryDelay(3*first))
+	}
 	if keep := seconds(os.Getenv("KEEP_RESULT")); keep > 0 {
 		options = append(options, ftqueue.KeepResult(keep))
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -21,7 +22,7 @@ type call struct {
 	Sleep, Until, Timeout                       *float64
 	Wait                                        []string
 	Then, Else, Swallow                         []call
-	Raise, Lazy, Join                           bool
+	Raise, Lazy, Keyed, Join, Follow            bool
 }
 
 // A player makes calls, and collects their outcomes.
@@ -86,12 +87,22 @@ func (p *player) one(ctx context.Context, c call) (err error) {
 		return p.all(ctx, c.Else)
 	case c.Spawn != "":
 		list := numbers("square", cmp.Or(c.Queue, "jobs"), 0, c.Count)
+		if c.Keyed {
+			jobs := slices.Collect(list)
+			for n := range jobs {
+				jobs[n].Key = fmt.Sprint("n", n)
+			}
+			list = slices.Values(jobs)
+		}
 		if c.Lazy {
 			return ftqueue.Spawn(ctx, p.job, c.Spawn, func(yield func(ftqueue.NewJob) bool) { note("input", p.job); list(yield) })
 		}
 		return ftqueue.Spawn(ctx, p.job, c.Spawn, list)
 	case c.Send != "":
 		return p.job.Send(ctx, c.Send, ftqueue.NewTask[number]("square", ftqueue.Queue("other")).With(number{3}))
+	case c.Follow:
+		p.job.Then(ctx, ftqueue.NewTask[number]("square", ftqueue.Queue("other")).With(number{3}))
+		return nil
 	case c.Join:
 		var results []int
 		results, err = ftqueue.Join[int](ctx, p.job)
