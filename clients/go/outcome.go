@@ -142,7 +142,7 @@ func (j *Job) judge(err error) api.ReleaseRequest {
 	case end.dead || j.IsLastAttempt():
 		level, what = slog.LevelError, "failed; no attempt follows"
 		if j.hasFollowUps() {
-			what += ", and its follow-ups are discarded. " + useOnFailure
+			what += ", and its follow-ups are discarded. To act on a failure, use Job.Send or OnFailure"
 		}
 	}
 	j.log(level, what, append([]any{"error", release.Error}, details...)...)

@@ -141,7 +141,7 @@ impl fmt::Display for Trouble<'_> {
             }
             Self::Discarded(item) => {
                 about(f, "", item, "is dead")?;
-                f.write_str("its follow-ups were discarded; to act on a death, use on_failure")
+                f.write_str("its follow-ups were discarded; use Flow::send, or on_failure")
             }
             Self::FollowUpsHeld(item) => {
                 about(f, "", item, "waits for a signal")?;

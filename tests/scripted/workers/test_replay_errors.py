@@ -1,11 +1,14 @@
 """A flow can catch a step's error, but only a final one lets further calls run."""
 
+import re
+
 import pytest
 from bench import PATIENCE, QUEUE
 from flow import parents
 from play import Play, step, wait
 
 pytestmark = parents
+FOLLOW = {"follow": True}
 
 
 def charge(fail, *fallback, **options):
@@ -34,6 +37,27 @@ def test_a_brief_outage_runs_no_fallback(bench):
     bench.client.change_items(QUEUE, "retry_now", [flow.id])
     assert flow.outcomes() == ["card", "ship"]
     assert flow.steps() == ["card", "card", "ship"]
+
+
+@pytest.mark.parametrize("is_brief", [True, False])
+def test_a_follow_up_in_a_fallback_is_sent_once_if_the_error_becomes_final_and_else_never(bench, is_brief):
+    bench.set(max_attempts=2, retry_delay=3600, max_retry_delay=3600)
+    flow = Play(bench, [charge("error", FOLLOW), step("ship")])
+    assert bench.until_released(flow.id).attempts == 1
+    if is_brief:
+        bench.open()
+    bench.client.change_items(QUEUE, "retry_now", [flow.id])
+    assert flow.outcomes() == ["card" if is_brief else "caught", "ship"]
+    assert len(bench.client.receive("other", max_items=100, wait=0)) == (0 if is_brief else 1)
+    assert "follow-up" not in bench.log()
+
+
+def test_a_fallback_that_fails_its_job_sends_by_send_and_is_told_so_for_a_follow_up(bench):
+    bench.set(max_attempts=2)
+    flow = Play(bench, [charge("error", {"send": "apology"}, FOLLOW, **{"raise": True})])
+    bench.until("it is dead", lambda: flow.job().state == "dead")
+    assert len(bench.client.receive("other", max_items=100, wait=0)) == 1
+    bench.until("the log gives the cure", lambda: re.search(r"follow-up.*\b(job\.|Job\.|Flow::)[sS]end\b", bench.log()))
 
 
 def test_a_flow_that_has_refunded_dies_of_its_error_and_no_plain_retry_ships(bench):

@@ -69,7 +69,7 @@ export function judge(attempt: Attempt, thrown: unknown, logger: Logger): Releas
   const dead = thrown instanceof Reject || stop === "forced" || item.attempts >= (task?.options.maxAttempts || Infinity);
   const ending = dead || attempt.isLast ? "; no attempt follows" : "";
   if (ending && attempt.followUps.count)
-    log("warn", "sends none of its follow-ups, because it has failed: to act on a failure, use onFailure");
+    log("warn", "sends none of its follow-ups, because it has failed: to act on a failure, use job.send or onFailure");
   log(thrown instanceof Retry && !ending ? "info" : "error", `failed: ${error}${ending}`, isFault(thrown) ? frames(thrown) : []);
   return dead ? { error, dead } : { error, delay: delay ?? backoff(attempt) };
 }

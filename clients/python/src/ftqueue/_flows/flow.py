@@ -129,6 +129,8 @@ class Flow:
         if self._verdict is None or self._job._stopped or isinstance(error, JobStopped):
             return None
         if step_error is not None and isinstance(self._verdict, _AfterFailure):
+            # The function has gone on, so a later run notes its follow-ups again if that step fails for good.
+            self._job._reacts = False
             # The function can have decided on an end, before or after the refused call.
             chosen = (it for it in (error, self._verdict.__context__) if isinstance(it, Reject))
             _raise_unchanged(next(chosen, step_error))
