@@ -1,5 +1,6 @@
 """Another job's timeout, error or cancel does not restart a healthy job."""
 
+import os
 import re
 
 import pytest
@@ -50,6 +51,22 @@ def test_a_job_that_waits_past_its_time_limit_restarts_no_other_and_is_retried_w
     bench.until("the neighbours are done", lambda: set(neighbours) <= set(bench.done()))
     assert sorted(id for id in bench.begun() if id != stuck) == neighbours + later
     assert "tasks.py:" in bench.log().partition("does not stop")[2].partition("\n")[0]
+
+
+@only("supervisor", "python")
+def test_a_call_that_outlasts_its_attempt_is_the_last_work_of_that_attempt(bench):
+    bench.set(max_attempts=2)
+    pipes = [bench.folder / f"pipe-{attempt}" for attempt in (1, 2)]
+    for pipe in pipes:
+        os.mkfifo(pipe)
+    # A process without healthy jobs could end, and take the call with it.
+    bench.send("patient")
+    [stuck] = bench.send("overhear")
+    bench.start(time_limit=1)
+    bench.until("its retry begins", lambda: ("begin", stuck, 2) in bench.notes("begin"))
+    os.close(os.open(pipes[0], os.O_WRONLY | os.O_NONBLOCK))
+    bench.until("its first call ends", lambda: ("left", stuck, 1) in bench.notes("left"))
+    assert not bench.notes("woke", "end")
 
 
 @only("supervisor", "python")

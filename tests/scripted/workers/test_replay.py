@@ -1,5 +1,6 @@
 """A waiting flow survives an edit of its code."""
 
+import ftqueue
 import pytest
 from bench import QUEUE
 from flow import OTHER_CODE, Flow, parents
@@ -159,6 +160,21 @@ def test_added_is_true_if_code_without_the_guard_has_made_its_call(bench, calls,
     deploy(bench, [*guards, wait("go")])
     flow.signal("go")
     assert flow.outcomes() == [*outcomes, True]
+
+
+def test_the_children_of_a_flow_that_starts_again_give_the_kept_results_of_their_keys(bench):
+    app, paid = ftqueue.App(), []
+    app.queue("other", keep_keys=3600)
+    app.task(lambda job, n: paid.append(n) or n * n, name="square", queue="other", keep_result=3600)
+    bench.cluster.run(app)
+    flow = Play(bench, [{"spawn": "month", "count": 4, "queue": "other", "keyed": True}, JOIN, wait("close")])
+    bench.until("its children are sent", lambda: bench.client.get_queue("other").ready == 4)
+    bench.cluster.run(app)
+    flow.waits("close")
+    assert bench.client.cancel_flow(QUEUE, flow.id) == 1
+    assert bench.client.retry_flow(QUEUE, flow.id, from_start=True) == 1
+    flow.waits("close").signal("close")
+    assert (flow.outcomes(), sorted(paid)) == ([0 + 1 + 4 + 9, True], [0, 1, 2, 3])
 
 
 def test_an_unknown_field_that_is_empty_is_ignored(bench):

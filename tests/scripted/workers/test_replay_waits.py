@@ -5,7 +5,7 @@ import time
 from datetime import UTC, datetime
 
 import pytest
-from bench import DAY, QUEUE
+from bench import DAY, QUEUE, SAMPLES
 from flow import LABEL, parents
 from play import Play, deploy, step, wait
 
@@ -20,6 +20,9 @@ def test_a_flow_that_catches_everything_still_waits(bench, after):
     flow.signal("paid", 990)
     assert (flow.outcomes(), flow.steps()) == ([990], [])
     assert "failed" not in bench.log()
+    # Go returns an error, and Python raises a BaseException. Elsewhere, no code after the wait has run.
+    if bench.sample in (SAMPLES["typescript"], SAMPLES["rust"]):
+        assert "swallowed" not in flow.noted()
 
 
 def test_the_first_of_several_signals_ends_a_wait_and_the_others_stay(bench):
