@@ -26,7 +26,7 @@ def letters(client):
         ("retry_now", Filter(error="503"), ["dead", "a"]),
         ("retry", [3], ["b"]),
         ("retry", [1, 2], ["dead", "a"]),
-        ("retry", Filter(), ["dead"]),
+        ("retry", Filter(), ["dead", "a", "b"]),
         ("retry_now", Filter(state="delayed"), []),
         ("retry", Filter(source="other"), []),
     ],

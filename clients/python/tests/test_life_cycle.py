@@ -200,19 +200,21 @@ def test_a_draft_that_is_sent_while_an_earlier_one_runs_is_saved_last(app, books
 
 
 @pytest.mark.parametrize("end", [{"max_age": 3}, {"replace": True}], ids=["max_age", "replace"])
-def test_a_job_that_holds_a_seat_gets_its_handler_before_it_is_removed(app, books, work, end):
+def test_a_job_that_holds_a_seat_gets_its_handler_before_it_is_removed(ftqueue_fake, books, end):
+    app = ftqueue.App()
+
     @app.task(key="cart", on_failure=lambda job, failure, arguments: books.append(dict(failure.steps)), **end)
     def hold(job, seat):
         job.step("seat", lambda: seat)
         job.wait_for("paid")
 
-    app.declare()
     id = hold.send("7A")
-    work(lambda: hold.status(id).wait_for)
+    ftqueue_fake.run(app)
+    assert hold.status(id).wait_for
     if "replace" in end:
         hold.send("9C")
-    work(lambda: hold.status(id).state == "gone")
-    assert books == [{"seat": "7A"}]
+    ftqueue_fake.run(app, duration=4)
+    assert (hold.status(id).state, books) == ("gone", [{"seat": "7A"}])
 
 
 def test_handlers_run_in_a_full_memory(books):
