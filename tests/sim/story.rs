@@ -13,7 +13,7 @@
 //! load MS rX QUEUE COUNT       so many pushes, one each millisecond
 //! work MS rX push QUEUE COUNT  so many jobs are pushed, at once
 //! work MS rX receive QUEUE LEASE WAIT   a worker asks for a job, by a lease of so many seconds, and waits so long for one
-//! work MS rX ack LEASE | renew LEASE    by its number: leases count from 1
+//! work MS rX ack LEASE | renew LEASE    by its number: leases count from 1, or from the clock if the level rises
 //! work MS rX subscribe QUEUE PATTERN | publish TOPIC
 //! work MS rX max-idle QUEUE SECONDS
 //! gone MS rX                   the workers that wait there are gone
@@ -34,6 +34,7 @@
 //! copy MS rX                   a copy is made of its disk
 //! put-back MS rX               its process ends, and starts with the copy
 //! wait-for-all rX              it always starts with --wait-for-all
+//! start-wait MS                how long a start waits for the members of the last view; by default 30,000
 //! cut MS rX rY                 nothing passes from the one to the other
 //! heal MS                      all passes again
 //! spare COUNT                  so many more machines, which can join. rX then names a machine, whatever its id
@@ -248,7 +249,7 @@ fn play(script: &str, planted: Option<PlantedBug>) -> String {
     let (mut replicas, mut spare, mut loaded) = (3, 0, 0);
     let mut memory = AMPLE_MEMORY;
     let mut asked = Asked::default();
-    let mut wait_for_all = Vec::new();
+    let (mut wait_for_all, mut start_wait) = (Vec::new(), 30_000 * MILLISECOND);
     for command in &commands {
         match command.as_slice() {
             ["replicas", count] => replicas = number(count) as usize,
@@ -280,6 +281,7 @@ fn play(script: &str, planted: Option<PlantedBug>) -> String {
                 asked.work.push((time(at), replica(node), work, wait));
             }
             ["gone", at, node] => events.push((time(at), Told::Gone(replica(node)))),
+            ["start-wait", ms] => start_wait = ms.parse::<u64>().unwrap() * MILLISECOND,
             ["wait-for-all", node] => wait_for_all.push(replica(node)),
             ["spare", count] => spare = number(count) as usize,
             ["list", at, node, list @ ..] => {
@@ -365,6 +367,7 @@ fn play(script: &str, planted: Option<PlantedBug>) -> String {
         log_memory,
         opens,
         wait_for_all,
+        start_wait,
         changes_from,
         max_message,
         ..Options::quiet(machines)
