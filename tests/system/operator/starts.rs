@@ -124,7 +124,7 @@ async fn a_restore_compares_the_backups_and_counts_no_attempt_that_ran() {
     assert_eq!(run(&["receive", "pay", "--endpoints", &endpoints(&new)]).out, "");
     done(&new, "resume --restored");
     let job = done(&new, "receive pay --json --wait 20s").object();
-    assert_eq!((&job["body"], &job["attempt"]), (&"charge".into(), &1.into()), "{job}");
+    assert_eq!((&job["body"], &job["attempts"]), (&"charge".into(), &1.into()), "{job}");
 }
 
 #[tokio::test]

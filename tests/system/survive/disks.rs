@@ -289,7 +289,10 @@ async fn a_machine_that_was_rolled_back_waits_for_its_witness() {
     });
     assert_eq!(serving(&all["replicas"]), 0);
     let told = run(&["status", "--endpoints", &endpoints(&cluster)]).out;
-    assert!(told.starts_with("Replica 1 is down, and replica 2 is waiting"), "{told}");
+    assert!(
+        told.starts_with("Replica 1 is down") && told.contains("replica 2 is waiting for all"),
+        "{told}"
+    );
 
     cluster.replicas[1].start_with(&waits);
     assert!(cluster.all_serve().await);
