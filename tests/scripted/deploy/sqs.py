@@ -48,6 +48,7 @@ def chart(checks):
 
 def compose(checks):
     base, secure, sqs = (yaml.safe_load(Path(f"deploy/docker-compose{it}.yml").read_text())["services"] for it in ["", ".secure", ".sqs"])
+    del base["init"]
     seen = {name: (it["environment"]["FTQUEUE_SQS"], it["ports"]) for name, it in sqs.items()}
     expected = {name: ("0.0.0.0:9324", [f"127.0.0.1:${{FTQUEUE_SQS_PORT_{id}:-{9324 + id}}}:9324"]) for id, name in enumerate(base)}
     checks.equal("compose publishes each replica's SQS port on loopback", seen, expected)
