@@ -81,7 +81,10 @@ def full_names(domain):
 def check_keda(checks, started):
     """Reads what the triggers of the page's recipe would."""
     recipe = re.search(r"^apiVersion: keda.*?(?=^```)", Path("docs/operations/kubernetes.md").read_text(), re.MULTILINE | re.DOTALL)[0]
-    triggers = [it["metadata"] for it in yaml.safe_load(recipe)["spec"]["triggers"]]
+    spec = yaml.safe_load(recipe)["spec"]
+    triggers = [it["metadata"] for it in spec["triggers"]]
+    # KEDA's default is 0, and without a worker a deploy declares nothing.
+    checks.true("KEDA keeps a worker", spec.get("minReplicaCount", 0) > 0)
 
     def expect(what, *expected):
         seen = [functools.reduce(dict.get, it["valueLocation"].split("."), started.read(it["url"])) for it in triggers]
