@@ -13,7 +13,7 @@ const MAX_NAME: usize = 54;
 /// The arguments of `outbox-schema`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-It needs PostgreSQL 14 or later. Run it again after an upgrade, or on the table of Django or SQLAlchemy: it keeps a table that exists.
+It needs PostgreSQL 14 or later. Run it again after an upgrade, or on the table of Django or SQLAlchemy: it keeps a table that exists. Its first run on a table revokes what default privileges have granted there.
 
 With another --table, the functions are named after it: billing_outbox has billing_send, billing_publish, billing_signal and billing_cancel.
 
@@ -36,11 +36,18 @@ pub(crate) fn run(arguments: &SchemaArguments) -> io::Result<Exit> {
         return Ok(Exit::Usage);
     }
     let prefix = table.name.strip_suffix("_outbox").unwrap_or(&table.name);
+    // PostgreSQL does not convert json to jsonb in a call, so these functions exist for both. A literal would fit either. But
+    // PostgreSQL prefers text to varchar, so the first parameter then decides.
+    let senders = [("text", "jsonb"), ("varchar", "json")].map(|(text, json)| {
+        include_str!("senders.sql").replace("{text}", text).replace("{json}", json)
+    });
     let mut sql = include_str!("schema.sql")
+        .replace("{senders}", &senders.join("\n"))
+        .replace("{prefix}", prefix)
         .replace("{table}", &table.quoted())
         .replace("{name}", &table.name)
         .replace("{channel}", CHANNEL);
-    let internal = ["add_row", "add_call", "field", "varint", "time", "short", "wake"];
+    let internal = ["add_row", "add_call", "field", "varint", "time", "seconds", "short", "wake"];
     for function in ["send", "publish", "signal", "cancel"].into_iter().chain(internal) {
         let name = table.beside(&format!("{prefix}_{function}"));
         sql = sql.replace(&format!("{{{function}}}"), &name);

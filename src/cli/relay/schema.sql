@@ -38,7 +38,29 @@ BEGIN
     END IF;
 END $$;
 
--- Internal: the next four functions encode the parts of the protobuf message NewItem. A field without a value is empty.
+-- Default privileges can give a new table to a public role, which could then read jobs and send any. This revokes them,
+-- once for each table. A later run could not tell them from your own grants.
+DO $$
+DECLARE
+    given record;
+BEGIN
+    FOR given IN
+        SELECT c.oid::regclass AS object, string_agg(DISTINCT a.privilege_type, ', ') AS privileges,
+            CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END AS role
+        FROM pg_trigger t, pg_class c, pg_default_acl d, aclexplode(c.relacl) a
+            JOIN aclexplode(d.defaclacl) USING (grantee, privilege_type)
+        WHERE tgrelid = '{table}'::regclass AND tgname = 'ftqueue_wake' AND obj_description(t.oid, 'pg_trigger') IS NULL
+            AND c.oid IN (tgrelid, pg_get_serial_sequence('{table}', 'id')::regclass) AND a.grantee <> relowner
+            AND defaclobjtype = relkind AND defaclnamespace IN (0, relnamespace)
+        GROUP BY c.oid, a.grantee
+    LOOP
+        EXECUTE format('REVOKE %s ON %s FROM %s CASCADE', given.privileges, given.object, given.role);
+        RAISE WARNING 'revoked % on % from %: grant again what that role needs', given.privileges, given.object, given.role;
+    END LOOP;
+    COMMENT ON TRIGGER ftqueue_wake ON {table} IS 'The default privileges of this table were revoked.';
+END $$;
+
+-- Internal: the next five functions encode the parts of the protobuf message NewItem. A field without a value is empty.
 -- They are in PL/pgSQL, which keeps its plans from one transaction to the next.
 CREATE OR REPLACE FUNCTION {varint}(number bigint) RETURNS bytea LANGUAGE plpgsql IMMUTABLE STRICT AS $$
 DECLARE
@@ -61,6 +83,12 @@ BEGIN
     RETURN {varint}(8) || {varint}(floor(seconds)::bigint) || {varint}(16) || {varint}((seconds % 1 * 1e9)::bigint);
 END $$;
 
+-- The seconds of an interval that begins at a time, because months and days differ in length. A far end could overflow.
+CREATE OR REPLACE FUNCTION {seconds}(start timestamptz, span interval) RETURNS numeric LANGUAGE plpgsql STABLE STRICT AS $$
+BEGIN
+    RETURN extract(epoch FROM CASE WHEN isfinite(start) AND abs(extract(epoch FROM span)) < 1e9 THEN start + span - start ELSE span END);
+END $$;
+
 -- A key or a group is shortened to 100 bytes as in the libraries: its first 35 bytes, #, and its SHA-256.
 CREATE OR REPLACE FUNCTION {short}(label text) RETURNS bytea LANGUAGE plpgsql STABLE STRICT AS $$
 DECLARE
@@ -76,23 +104,6 @@ BEGIN
     RETURN substring(bytes FOR cut) || convert_to('#' || encode(sha256(bytes), 'hex'), 'UTF8');
 END $$;
 
--- Up to release 0.6.0 these three had no max_delay. With both forms, each call would be ambiguous.
-DO $$
-DECLARE
-    options CONSTANT text := 'interval, timestamptz, interval, integer, text, boolean, text, jsonb, text)';
-    earlier regprocedure;
-BEGIN
-    FOR earlier IN
-        SELECT p.oid FROM pg_proc p JOIN pg_class c ON c.relnamespace = p.pronamespace
-        WHERE c.oid = '{table}'::regclass AND p.oid IN (
-            to_regprocedure('{add_row}(text, text, text, jsonb, ' || options),
-            to_regprocedure('{send}(text, jsonb, text, ' || options),
-            to_regprocedure('{publish}(text, jsonb, ' || options))
-    LOOP
-        EXECUTE 'DROP FUNCTION ' || earlier::text;
-    END LOOP;
-END $$;
-
 -- Internal: checks a job or an event as the cluster would, and writes its row.
 CREATE OR REPLACE FUNCTION {add_row}(
     kind text, destination text, task text, arguments jsonb, delay interval, due_time timestamptz, ttl interval,
@@ -101,6 +112,11 @@ CREATE OR REPLACE FUNCTION {add_row}(
 DECLARE
     longest CONSTANT numeric := 366 * 86400;
     sent CONSTANT timestamptz := clock_timestamp();
+    pause numeric := nullif(greatest({seconds}(sent, delay), 0), 0);
+    -- A ttl counts from the due time.
+    start CONSTANT timestamptz := greatest(sent, due_time, CASE WHEN pause <= longest THEN sent + delay END);
+    life CONSTANT numeric := {seconds}(start, ttl);
+    longest_pause CONSTANT numeric := {seconds}(sent, max_delay);
     body CONSTANT bytea := convert_to(arguments::text, 'UTF8');
     group_bytes CONSTANT bytea := {short}(group_name);
     encoded bytea := {field}(1, body);
@@ -119,16 +135,15 @@ DECLARE
             THEN 'the values of its headers must be strings'
         WHEN priority NOT BETWEEN -9 AND 9 THEN 'its priority must be -9 to 9'
         WHEN delay IS NOT NULL AND due_time IS NOT NULL THEN 'it cannot have both delay and due_time'
-        WHEN extract(epoch FROM delay) > longest OR extract(epoch FROM due_time) - extract(epoch FROM sent) > longest
+        WHEN pause > longest OR extract(epoch FROM due_time) - extract(epoch FROM sent) > longest
             THEN 'it cannot be due in more than 366 days'
-        WHEN extract(epoch FROM ttl) NOT BETWEEN 0.001 AND longest THEN 'its ttl must be 1 ms to 366 days'
+        WHEN life NOT BETWEEN 0.001 AND longest THEN 'its ttl must be 1 ms to 366 days'
         WHEN replace AND coalesce(key, '') = '' THEN 'replace needs a key'
-        WHEN extract(epoch FROM max_delay) NOT BETWEEN 0.001 AND longest THEN 'its max_delay must be 1 ms to 366 days'
+        WHEN longest_pause NOT BETWEEN 0.001 AND longest THEN 'its max_delay must be 1 ms to 366 days'
         WHEN max_delay IS NOT NULL AND replace IS NOT TRUE THEN 'max_delay needs replace'
         WHEN idempotency_key = '' THEN 'idempotency_key cannot be empty'
     END;
     due numeric := extract(epoch FROM due_time);
-    pause numeric := nullif(greatest(extract(epoch FROM delay), 0), 0);
 BEGIN
     IF mistake IS NULL THEN
         -- A job can pass on its own headers, but these describe only itself.
@@ -163,42 +178,16 @@ BEGIN
             || {field}(5, {time}(CASE WHEN due < 0 THEN 0 ELSE due END))
             || coalesce({varint}(6 * 8) || {varint}(abs(nullif(priority, 0)) * 2 - (priority < 0)::integer), '')
             || {field}(7, {short}(key))
-            || {field}(8, {time}(extract(epoch FROM ttl)))
+            || {field}(8, {time}(life))
             || CASE WHEN replace THEN {varint}(10 * 8) || {varint}(1) ELSE '' END
-            || {field}(16, {time}(extract(epoch FROM max_delay))),
+            || {field}(16, {time}(longest_pause)),
         CASE WHEN kind = 'topic' THEN left(encode(sha256(group_bytes), 'hex'), 32) END,
         left(encode(sha256(convert_to('0:' || idempotency_key, 'UTF8')), 'hex'), 32),
         0, FALSE, ''
     );
 END $$;
 
--- Sends a job if this transaction commits. Give options by name: SELECT {send}('mail', '{"to": 7}', priority => 1).
-CREATE OR REPLACE FUNCTION {send}(
-    task text, arguments jsonb DEFAULT '{}', queue text DEFAULT 'default',
-    delay interval DEFAULT NULL, due_time timestamptz DEFAULT NULL, ttl interval DEFAULT NULL, priority integer DEFAULT 0,
-    key text DEFAULT NULL, replace boolean DEFAULT FALSE, group_name text DEFAULT NULL, headers jsonb DEFAULT NULL,
-    idempotency_key text DEFAULT NULL, max_delay interval DEFAULT NULL
-) RETURNS void LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
-BEGIN
-    PERFORM {add_row}(
-        'queue', queue, task, arguments, delay, due_time, ttl, priority, key, replace, group_name, headers, idempotency_key,
-        max_delay);
-END $$;
-
--- Publishes an event to a topic if this transaction commits.
-CREATE OR REPLACE FUNCTION {publish}(
-    topic text, arguments jsonb DEFAULT '{}',
-    delay interval DEFAULT NULL, due_time timestamptz DEFAULT NULL, ttl interval DEFAULT NULL, priority integer DEFAULT 0,
-    key text DEFAULT NULL, replace boolean DEFAULT FALSE, group_name text DEFAULT NULL, headers jsonb DEFAULT NULL,
-    idempotency_key text DEFAULT NULL, max_delay interval DEFAULT NULL
-) RETURNS void LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
-BEGIN
-    PERFORM {add_row}(
-        'topic', topic, NULL, arguments, delay, due_time, ttl, priority, key, replace, group_name, headers, idempotency_key,
-        max_delay);
-END $$;
-
--- Internal: checks a signal or a cancel, and writes its row. Its request_id keeps it out of the batches of jobs.
+-- Internal: checks a signal or a cancel, and writes its row. A relay forms its batches by the request_id.
 CREATE OR REPLACE FUNCTION {add_call}(kind text, queue text, task text, key text, name text, value jsonb)
 RETURNS void LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 DECLARE
@@ -224,14 +213,8 @@ BEGIN
     );
 END $$;
 
--- Sends a signal to the job with this task and key, if this transaction commits. Earlier sends to its queue come first.
-CREATE OR REPLACE FUNCTION {signal}(task text, key text, name text, value jsonb DEFAULT NULL, queue text DEFAULT 'default')
-RETURNS void LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
-BEGIN
-    PERFORM {add_call}('signal', queue, task, key, name, value);
-END $$;
-
--- Likewise cancels the jobs with this task and key.
+{senders}
+-- Cancels the jobs with this task and key, if this transaction commits. Earlier sends to its queue come first.
 CREATE OR REPLACE FUNCTION {cancel}(task text, key text, queue text DEFAULT 'default')
 RETURNS void LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 BEGIN
@@ -239,14 +222,18 @@ BEGIN
 END $$;
 
 -- The default search_path has "$user", which would name another schema for each role that sends.
+-- Up to release 0.6.0, three functions ended before max_delay. With both forms, each call would be ambiguous.
 DO $$
 DECLARE
     path text := coalesce((SELECT string_agg(quote_ident(s), ', ') FROM unnest(current_schemas(FALSE)) s), 'pg_catalog');
+    change text;
 BEGIN
-    EXECUTE 'ALTER FUNCTION {add_row} SET search_path = ' || path;
-    EXECUTE 'ALTER FUNCTION {send} SET search_path = ' || path;
-    EXECUTE 'ALTER FUNCTION {publish} SET search_path = ' || path;
-    EXECUTE 'ALTER FUNCTION {add_call} SET search_path = ' || path;
-    EXECUTE 'ALTER FUNCTION {signal} SET search_path = ' || path;
-    EXECUTE 'ALTER FUNCTION {cancel} SET search_path = ' || path;
+    FOR change IN
+        SELECT format(CASE proargnames[pronargs] WHEN 'idempotency_key' THEN 'DROP FUNCTION %s'
+            ELSE 'ALTER FUNCTION %s SET search_path = %s' END, p.oid::regprocedure, path)
+        FROM pg_proc p JOIN pg_class c ON c.relnamespace = p.pronamespace
+        WHERE c.oid = '{table}'::regclass AND proname ~ '^{prefix}_(add_row|add_call|send|publish|signal|cancel)$'
+    LOOP
+        EXECUTE change;
+    END LOOP;
 END $$;
