@@ -105,6 +105,13 @@ groups:
         annotations:
           summary: "{{ $value | humanize }} leases ended in 10 minutes: workers die or hang"
           runbook: docs/operations/troubleshooting-jobs.md#a-job-ran-twice
+      - alert: FTQueueSignalsUnread
+        expr: sum(increase(ftqueue_signals_unread_total[1h])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "jobs finished without reading {{ $value | humanize }} signals in the last hour"
+          runbook: docs/operations/alerts.md
       - alert: FTQueueNearlyFull
         expr: max(ftqueue_item_bytes / ftqueue_item_bytes_limit) > 0.8
         labels:
@@ -260,3 +267,26 @@ groups:
         annotations:
           summary: "the last good backup is {{ $value | humanizeDuration }} old"
           runbook: docs/operations/alerts.md
+      # The relays of one outbox share a scrape job, which has another name than `ftqueue`. Without any, these three are silent.
+      - alert: FTQueueRelayDown
+        expr: max by (job) (ftqueue_relay_ready) == 0 or (max by (job) (last_over_time(ftqueue_relay_ready[1d])) unless max by (job) (ftqueue_relay_ready))
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "no relay of {{ $labels.job }} is ready, so its outbox sends nothing"
+          runbook: docs/reference/outbox.md#running-relays
+      - alert: FTQueueOutboxWaits
+        expr: max by (job) (ftqueue_relay_oldest_row_seconds) > 300
+        labels:
+          severity: warning
+        annotations:
+          summary: "a row has waited for {{ $value | humanizeDuration }} in the outbox of {{ $labels.job }}"
+          runbook: docs/reference/outbox.md#running-relays
+      - alert: FTQueueOutboxDeadRows
+        expr: max by (job) (ftqueue_relay_dead_rows) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "the outbox of {{ $labels.job }} has {{ $value }} rows that cannot be sent"
+          runbook: docs/reference/outbox.md#running-relays

@@ -131,6 +131,7 @@ pub(super) fn of_events(events: &ItemEvents, families: &mut Families<'_>) -> fmt
         dropped,
         fired,
         held_up: _,
+        unread_signals,
     } = *events;
     let pushed_help = "Jobs pushed through this replica. Of this and the other counts of jobs, use the sum over replicas";
     families.counter("items_pushed", pushed_help, pushed)?;
@@ -166,6 +167,8 @@ pub(super) fn of_events(events: &ItemEvents, families: &mut Families<'_>) -> fmt
         "Leases that ended by themselves: a worker died, hung, or did not renew in time. Others get these jobs",
         leases_ended,
     )?;
+    let help = "Signals that went with their finished jobs. `ftqueue events QUEUE --error 'not read'` names those";
+    families.counter("signals_unread", help, unread_signals)?;
     let help = "Jobs that became dead: their last attempt failed, their worker gave them up, or they were cancelled";
     families.counter("items_died", help, died)
 }
@@ -180,7 +183,7 @@ pub(super) fn of_events_by_queue(
         "queue_events",
         "What happened to the jobs of 100 queues, the busiest of each prefix, whichever replica was called: use max over replicas, not sum",
         queues.iter().flat_map(|(name, events)| {
-            let ItemEvents { pushed, done, failed, leases_ended, died, expired, skipped, refused, dropped, fired, held_up: _ } = *events;
+            let ItemEvents { pushed, done, failed, leases_ended, died, expired, skipped, refused, dropped, fired, held_up: _, unread_signals: _ } = *events;
             let counts = [
                 ("pushed", pushed),
                 ("done", done),

@@ -55,6 +55,7 @@ pub(super) struct Track {
     has_no_worker: bool,
     died: Bursts,
     leases_ended: Bursts,
+    unread_signals: Bursts,
 }
 
 /// Queues with their weights, by their claim to a place: prefixes take turns, each with its busiest queue. Idle queues come last.
@@ -98,6 +99,7 @@ impl Tracks {
                 track.weight += Flow::from(events).volume().max(1) as f64;
                 track.died.add(events.died, time);
                 track.leases_ended.add(events.leases_ended, time);
+                track.unread_signals.add(events.unread_signals, time);
                 track.asked = (events.done > 0).then_some(now).or(track.asked);
             }
         }
@@ -192,6 +194,13 @@ impl Track {
                 _ => format!("{count} leases ended: workers died, hung or were too slow"),
             };
             events.since(name, "leases_ended", time, &text);
+        }
+        if let Some((time, count)) = self.unread_signals.end_step() {
+            let text = match count {
+                1 => "1 signal was dropped: its job finished without reading it".to_owned(),
+                _ => format!("{count} signals were dropped: jobs finished without reading them"),
+            };
+            events.since(name, "signals_unread", time, &text);
         }
     }
 }

@@ -463,3 +463,39 @@ tests:
       - expr: count_over_time(ALERTS{alertname="FTQueueBackupOld"}[80h])
         eval_time: 80h
         exp_samples: []
+
+  - name: of five outboxes, one has a relay left, and the others have trouble
+    interval: 1m
+    input_series:
+      - {series: 'up{job="ftqueue", instance="q0"}', values: 1+0x10}
+      - {series: 'ftqueue_relay_ready{job="well", instance="r0"}', values: 1+0x10}
+      - {series: 'ftqueue_relay_ready{job="well", instance="r1"}', values: 0+0x10}
+      - {series: 'ftqueue_relay_ready{job="well", instance="r2"}', values: 1 stale}
+      - {series: 'ftqueue_relay_oldest_row_seconds{job="well", instance="r0"}', values: 300+0x10}
+      - {series: 'ftqueue_relay_dead_rows{job="well", instance="r0"}', values: 0+0x10}
+      - {series: 'ftqueue_relay_ready{job="unready", instance="r0"}', values: 0+0x10}
+      - {series: 'ftqueue_relay_ready{job="gone", instance="r0"}', values: 1 1 stale}
+      - {series: 'ftqueue_relay_oldest_row_seconds{job="stuck", instance="r0"}', values: 0+60x10}
+      - {series: 'ftqueue_relay_dead_rows{job="dead", instance="r0"}', values: 1+0x10}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="FTQueueRelayDown", job="unready"}', value: 1}
+          - {labels: '{alertname="FTQueueRelayDown", job="gone"}', value: 1}
+          - {labels: '{alertname="FTQueueOutboxWaits", job="stuck"}', value: 1}
+          - {labels: '{alertname="FTQueueOutboxDeadRows", job="dead"}', value: 1}
+
+  - name: a job finishes without reading a signal
+    interval: 1m
+    input_series:
+      - {series: 'up{job="ftqueue", instance="q0"}', values: 1+0x10}
+      - {series: 'ftqueue_signals_unread_total{instance="q0"}', values: 3+0x7 4+0x2}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="FTQueueSignalsUnread"}', value: 1}

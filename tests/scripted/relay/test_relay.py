@@ -1,6 +1,7 @@
 """What `ftqueue relay` does with refusals, bad rows, and a database that fails."""
 
 import os
+import re
 import signal
 
 import ftqueue
@@ -9,7 +10,7 @@ import pytest
 from database import Postgres
 from ftqueue.testing import Cluster
 from processes import wait_for
-from support import BINARY, Relay, drain, stored
+from support import BINARY, ROOT, Relay, drain, stored
 
 SEND = "SELECT ftqueue_send('t', jsonb_build_object('order', n), queue => %s) FROM generate_series(%s::int, %s) n"
 
@@ -85,6 +86,8 @@ def test_the_probes_follow_the_database_and_the_cluster(postgres: Postgres, clus
         cluster.start(0)
         relay.wait_until_ready()
         assert (stored(cluster.client()), relay.metric("sent_total")) == ([1, 2, 3], 3)
+        alerted = set(re.findall(r"ftqueue_relay_(\w+)", (ROOT / "deploy/alerts.yml").read_text()))
+        assert len([relay.metric(name) for name in alerted]) == 3
 
 
 def test_a_commit_wakes_it_but_it_leaves_no_listen_behind_a_pooler(postgres: Postgres, client: ftqueue.Client) -> None:
@@ -192,9 +195,12 @@ def test_a_locked_row_is_named_and_holds_up_only_its_queue(
             wait_for("its rows", lambda: stored(client) == [1, 2, 3])
 
 
-def test_the_schema_runs_again_beside_a_sender_and_serves_other_roles() -> None:
-    with Postgres("fsync=off", "lock_timeout=5s") as postgres:
-        postgres.sql("CREATE SCHEMA shop")
+def test_the_schema_runs_again_beside_a_sender_and_serves_other_roles(
+    postgres: Postgres, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("PGOPTIONS", "-c lock_timeout=5s")
+    postgres.sql("DROP TABLE ftqueue_outbox; CREATE SCHEMA shop")
+    try:
         postgres.create_outbox(BINARY)
         postgres.sql("""CREATE ROLE web LOGIN; GRANT USAGE ON SCHEMA shop TO web;
             GRANT INSERT ON ftqueue_outbox TO web; GRANT USAGE ON ALL SEQUENCES IN SCHEMA shop TO web""")
@@ -202,3 +208,5 @@ def test_the_schema_runs_again_beside_a_sender_and_serves_other_roles() -> None:
             sender.execute("SELECT shop.ftqueue_send('t')")
             postgres.create_outbox(BINARY)
         assert postgres.sql("SELECT count(*) FROM ftqueue_outbox") == [(1,)]
+    finally:
+        postgres.sql("DROP SCHEMA shop CASCADE")

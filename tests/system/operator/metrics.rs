@@ -158,6 +158,8 @@ async fn queues_items_and_calls_show() {
     ];
     let is_name = |letter: char| letter.is_ascii_alphanumeric() || letter == '_';
     let words = told.iter().flat_map(|text| text.split(|letter| !is_name(letter)));
+    // The relay's tests look for its own.
+    let words = words.filter(|word| !word.starts_with("ftqueue_relay_"));
     let metrics: BTreeSet<_> = words.filter(|word| word.starts_with("ftqueue_")).collect();
     assert!(metrics.len() > 5, "{metrics:?}");
     // The tests of secured clusters look for those that only they have.

@@ -34,6 +34,8 @@ pub struct ItemEvents {
     pub fired: u64,
     /// Their acks were refused, because a queue of their follow-ups was at a limit or a quota.
     pub held_up: u64,
+    /// Signals that their jobs had not read when they were acked.
+    pub unread_signals: u64,
 }
 
 impl ItemEvents {
@@ -51,6 +53,7 @@ impl ItemEvents {
             dropped,
             fired,
             held_up,
+            unread_signals,
         } = since;
         self.pushed += pushed;
         self.done += done;
@@ -63,6 +66,7 @@ impl ItemEvents {
         self.dropped += dropped;
         self.fired += fired;
         self.held_up += held_up;
+        self.unread_signals += unread_signals;
     }
 }
 

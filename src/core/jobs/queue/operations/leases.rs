@@ -37,7 +37,7 @@ impl Queues {
                 lost |= 1 << first;
                 continue;
             };
-            let mut keys = Vec::new();
+            let (mut keys, mut unread) = (Vec::new(), 0);
             // The leases of one queue that follow each other share one update of the totals.
             let counts = self.change(id, |queue, shared| {
                 let (mut next, mut looked, mut done) = (Some((first, lease, item)), 0, 0);
@@ -53,6 +53,8 @@ impl Queues {
                             shared.bodies.leave(record.value.stub());
                             let key = shared.is_frozen.then(|| queue.superseding_key(&record));
                             keys.extend(key.flatten().map(|key| (item, key)));
+                            let mailbox = record.saved().and_then(|it| it.mailbox.as_deref());
+                            unread += mailbox.map_or(0, |it| it.signals.len() as u64);
                             done += 1;
                         }
                         _ => {
@@ -75,7 +77,10 @@ impl Queues {
             self.steps = steps + looked;
             keys.iter().for_each(|(item, key)| self.supersede(id, *item, key));
             if done > 0 {
-                self.note(id, |events| events.done += done);
+                self.note(id, |events| {
+                    events.done += done;
+                    events.unread_signals += unread;
+                });
                 self.note_use(id);
             }
         }
