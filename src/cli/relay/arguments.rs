@@ -18,8 +18,8 @@ committed job once, in order, and deletes its row. `ftqueue outbox-schema` print
 Run two relays for high availability, as the same caller. A relay outlasts outages of the database and the cluster, and can be \
 killed at any moment.
 
-The URL takes libpq's sslmode, sslrootcert, sslcert, sslkey, channel_binding, options and application_name. What it leaves out \
-comes from PGHOST, PGUSER, PGPASSWORD, PGSSLMODE and their like. Other users of the machine can see a command line, so \
+The URL takes libpq's parameters, such as sslmode and sslrootcert. What it leaves out comes from PGHOST, PGUSER, PGPASSWORD, \
+PGSSLMODE and their like. The relay refuses a safety setting that it cannot obey. Other users of the machine can see a command line, so \
 give a password by a variable or by --password-file.
 
 Examples:

@@ -34,7 +34,6 @@ use self::postgres::{Database, Settings};
 use self::sweep::Relay;
 use self::table::Table;
 use crate::cli::exit::Exit;
-use crate::cli::flags::settings::variable;
 use crate::cli::serve::logs;
 use crate::cli::stop::signals::Signals;
 use crate::client::Source;
@@ -47,10 +46,9 @@ const GRACE: Duration = Duration::from_secs(5);
 /// # Errors
 /// When the log cannot start, signals cannot be waited for, or the address of the probes is taken.
 pub(super) async fn run(arguments: RelayArguments) -> io::Result<Exit> {
-    let variable = |name: &str| variable(name)?.into_string().ok();
     let url = arguments.database.as_deref().unwrap_or("postgres://");
     let password_file = arguments.password_file.clone().map(Source::file);
-    let settings = match Settings::read(url, password_file, variable) {
+    let settings = match Settings::read(url, password_file) {
         Ok(settings) => settings,
         Err(why) => {
             super::complain(&format!("cannot use the database's settings: {why}"));

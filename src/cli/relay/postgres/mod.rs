@@ -3,6 +3,8 @@
 //! [`url`] reads a URL into the [`settings`]. [`open`] connects by them, with [`tls`], and [`trust`] judges the server.
 
 mod open;
+mod p521;
+mod pooler;
 mod settings;
 mod tls;
 mod trust;
@@ -65,11 +67,15 @@ impl Database {
                 LOCKED.to_owned()
             }
             Ok(Err(error)) => explain(&error),
-            Err(_) => format!("no response within {}", humantime::format_duration(limit)),
+            Err(_) => late(limit),
         };
         // That also ends a transaction that has failed.
-        self.session = None;
+        self.disconnect();
         Err(format!("a query of the outbox failed: {why}"))
+    }
+
+    pub(super) fn disconnect(&mut self) {
+        self.session = None;
     }
 
     /// Waits for a notification, or for the end of the connection. One that came since the last wait counts.
@@ -92,11 +98,15 @@ fn row(message: SimpleQueryMessage) -> Option<SimpleQueryRow> {
     }
 }
 
+fn late(limit: Duration) -> String {
+    format!("no response within {}", humantime::format_duration(limit))
+}
+
 /// The driver's own text names only the kind of an error.
 fn explain(error: &tokio_postgres::Error) -> String {
     shown(match (error.as_db_error(), error.source()) {
         (Some(error), _) => error.message().to_owned(),
-        (None, Some(source)) => source.to_string(),
+        (None, Some(source)) => format!("{error}: {source}"),
         (None, None) => error.to_string(),
     })
 }

@@ -1,25 +1,30 @@
-//! How to connect: libpq's parameters, from the URL or else from its variables.
+//! How to connect: libpq's parameters, from the URL or else from its variables. None that bears on safety is ignored.
 
 use std::path::{Path, PathBuf};
 
 use tokio_postgres::Config;
-use tokio_postgres::config::{ChannelBinding, SslMode, SslNegotiation};
+use tokio_postgres::config::SslMode;
 
-use super::tls::Tls;
-use super::trust::Trust;
-use super::url;
+use super::tls::{self, Tls};
+use super::url::Url;
+use crate::cli::flags::settings;
 use crate::client::Source;
 
-/// Parameters that do not apply. The relay has its own time limits, always wants the primary, and speaks no GSSAPI.
-const IGNORED: [&str; 8] = [
-    "connect_timeout",
-    "gssencmode",
-    "keepalives",
-    "keepalives_count",
-    "keepalives_idle",
-    "keepalives_interval",
-    "target_session_attrs",
-    "tcp_user_timeout",
+/// Parameters that the relay cannot follow, with their variables, and the values that ask only for what it does anyway.
+const FIXED: [(&str, &str, &[&str]); 13] = [
+    ("gssencmode", "PGGSSENCMODE", &["disable", "prefer"]),
+    ("hostaddr", "PGHOSTADDR", &[]),
+    ("min_protocol_version", "PGMINPROTOCOLVERSION", &["3.0"]),
+    ("require_auth", "PGREQUIREAUTH", &[]),
+    ("requirepeer", "PGREQUIREPEER", &[]),
+    ("requiressl", "PGREQUIRESSL", &["0"]),
+    ("service", "PGSERVICE", &[]),
+    ("ssl_max_protocol_version", "PGSSLMAXPROTOCOLVERSION", &["TLSv1.3"]),
+    ("sslcertmode", "PGSSLCERTMODE", &["allow"]),
+    ("sslcrldir", "PGSSLCRLDIR", &[]),
+    ("sslnegotiation", "PGSSLNEGOTIATION", &["postgres"]),
+    ("sslsni", "PGSSLSNI", &["1"]),
+    ("target_session_attrs", "PGTARGETSESSIONATTRS", &["any", "read-write", "primary"]),
 ];
 /// Where Debian and Red Hat, and PostgreSQL's own builds, have the server's socket.
 const SOCKET_FOLDERS: [&str; 2] = ["/var/run/postgresql", "/tmp"];
@@ -28,69 +33,56 @@ const SOCKET_FOLDERS: [&str; 2] = ["/var/run/postgresql", "/tmp"];
 pub(in crate::cli::relay) struct Settings {
     /// Names, addresses, or the folders of Unix sockets; each with its port.
     pub(super) hosts: Vec<(String, u16)>,
-    /// Whether the first try uses TLS, and likewise a second one.
-    pub(super) tries: &'static [bool],
     pub(super) tls: Tls,
     login: Config,
     password_file: Option<Source>,
 }
 
 impl Settings {
-    /// Also reads each file once, so that a mistake does not look like an outage.
-    ///
-    /// # Errors
-    /// Says what is wrong, without the password.
+    /// Also reads each file once, so that a mistake does not look like an outage. An error never has the password.
     pub(in crate::cli::relay) fn read(
         url: &str,
         password_file: Option<Source>,
-        variable: impl Fn(&str) -> Option<String>,
     ) -> Result<Self, String> {
-        let mut given = url::parse(url)?;
-        let mut take = |key: &str, name: &str| given.remove(key).or_else(|| variable(name));
+        let mut url = Url::split(url)?;
+        let mut default = |key: &str, value: Option<String>| {
+            value.map(|value| url.parameters.entry(key.to_owned()).or_insert(value));
+        };
+        default("options", variable("PGOPTIONS"));
+        default("channel_binding", variable("PGCHANNELBINDING"));
+        default("application_name", variable("PGAPPNAME").or_else(|| Some("ftqueue relay".into())));
+        let mut take =
+            |key: &str, name: &str| url.parameters.remove(key).or_else(|| variable(name));
+        for (key, name, accepted) in FIXED {
+            if take(key, name).is_some_and(|value| !accepted.contains(&value.as_str())) {
+                let cure = if accepted.is_empty() { "" } else { ", or set it to " };
+                let accepted = accepted.join(" or ");
+                return Err(format!(
+                    "the relay cannot obey {key} ({name}): remove it{cure}{accepted}"
+                ));
+            }
+        }
         let hosts = hosts(take("host", "PGHOST"), &take("port", "PGPORT").unwrap_or_default())?;
-
-        let mut login = Config::new();
-        // The driver gets a stream that is already encrypted, or never will be: see `tls`.
-        login.ssl_mode(SslMode::Require).ssl_negotiation(SslNegotiation::Direct);
-        let user = take("user", "PGUSER").or_else(|| variable("USER"));
-        login.user(user.ok_or("name a user, in the URL or by PGUSER")?);
-        take("password", "PGPASSWORD").map(|password| login.password(password));
-        take("dbname", "PGDATABASE").map(|name| login.dbname(name));
-        take("options", "PGOPTIONS").map(|options| login.options(options));
-        login.application_name(
-            take("application_name", "PGAPPNAME").as_deref().unwrap_or("ftqueue relay"),
-        );
-        login.channel_binding(match take("channel_binding", "PGCHANNELBINDING").as_deref() {
-            Some("disable") => ChannelBinding::Disable,
-            Some("prefer") | None => ChannelBinding::Prefer,
-            Some("require") => ChannelBinding::Require,
-            Some(_) => return Err("channel_binding must be disable, prefer or require".to_owned()),
-        });
-
-        let mut file = |key: &str, name: &str, default: &str| {
-            let at_home = || Some(Path::new(&variable("HOME")?).join(".postgresql").join(default));
-            take(key, name).map(PathBuf::from).or_else(|| at_home().filter(|path| path.exists()))
-        };
-        let roots = file("sslrootcert", "PGSSLROOTCERT", "root.crt");
-        let certificate = file("sslcert", "PGSSLCERT", "postgresql.crt");
-        let own = match (certificate, file("sslkey", "PGSSLKEY", "postgresql.key")) {
-            (Some(_), None) => return Err("sslcert needs sslkey".to_owned()),
-            (certificate, key) => certificate.zip(key),
-        };
-        let (tries, trust) = mode(take("sslmode", "PGSSLMODE").as_deref(), roots, &variable)?;
-
-        if let Some(key) = given.keys().filter(|key| !IGNORED.contains(&key.as_str())).min() {
-            return Err(format!("the URL's parameter {key} is not supported"));
+        let (mode, tls) = tls(take)?;
+        let mut login = url.parse()?;
+        login.ssl_mode(mode);
+        if login.get_user().is_none_or(str::is_empty) {
+            let user = variable("PGUSER").or_else(|| variable("USER"));
+            login.user(user.ok_or("name a user, in the URL or by PGUSER")?);
         }
-        let settings = Self { hosts, tries, tls: Tls { trust, own }, login, password_file };
+        if login.get_password().is_none_or(<[u8]>::is_empty) {
+            variable("PGPASSWORD").map(|password| login.password(password));
+        }
+        if login.get_dbname().is_none() {
+            variable("PGDATABASE").map(|name| login.dbname(name));
+        }
+        let settings = Self { hosts, tls, login, password_file };
         settings.login()?;
-        if tries.contains(&true) {
-            settings.tls.config()?;
-        }
+        settings.tls.connector()?;
         Ok(settings)
     }
 
-    /// What the driver needs, with the password as its file has it now.
+    /// What the driver needs but a host, with the password as its file has it now.
     pub(super) fn login(&self) -> Result<Config, String> {
         let mut login = self.login.clone();
         if let Some(file) = &self.password_file {
@@ -101,6 +93,10 @@ impl Settings {
         }
         Ok(login)
     }
+}
+
+fn variable(name: &str) -> Option<String> {
+    Some(settings::variable(name)?.to_string_lossy().into_owned())
 }
 
 fn hosts(hosts: Option<String>, ports: &str) -> Result<Vec<(String, u16)>, String> {
@@ -118,34 +114,43 @@ fn hosts(hosts: Option<String>, ports: &str) -> Result<Vec<(String, u16)>, Strin
     Ok(hosts.split(',').map(str::to_owned).zip(ports.into_iter().cycle()).collect())
 }
 
-/// What `sslmode` means with this `sslrootcert`.
-fn mode(
-    mode: Option<&str>,
-    roots: Option<PathBuf>,
-    variable: &impl Fn(&str) -> Option<String>,
-) -> Result<(&'static [bool], Trust), String> {
-    let is_system = roots.as_deref() == Some(Path::new("system"));
-    let mode = mode.unwrap_or(if is_system { "verify-full" } else { "prefer" });
-    let tries: &[bool] = match mode {
-        "disable" => &[false],
-        "allow" => &[false, true],
-        "prefer" => &[true, false],
-        "require" | "verify-ca" | "verify-full" => &[true],
+/// `take` gives a parameter, or else a variable.
+fn tls(mut take: impl FnMut(&str, &str) -> Option<String>) -> Result<(SslMode, Tls), String> {
+    let mut file = |key: &str, name: &str, default: &str| {
+        let at_home = || Some(Path::new(&variable("HOME")?).join(".postgresql").join(default));
+        take(key, name).map(PathBuf::from).or_else(|| at_home().filter(|path| path.exists()))
+    };
+    let mut tls = Tls {
+        roots: file("sslrootcert", "PGSSLROOTCERT", "root.crt"),
+        revoked: file("sslcrl", "PGSSLCRL", "root.crl"),
+        certificate: file("sslcert", "PGSSLCERT", "postgresql.crt"),
+        key: file("sslkey", "PGSSLKEY", "postgresql.key"),
+        checks_name: false,
+        needs_1_3: match take("ssl_min_protocol_version", "PGSSLMINPROTOCOLVERSION").as_deref() {
+            None | Some("TLSv1" | "TLSv1.1" | "TLSv1.2") => false,
+            Some("TLSv1.3") => true,
+            Some(_) => return Err("ssl_min_protocol_version must be TLSv1.2 or TLSv1.3".into()),
+        },
+    };
+    let is_system = tls.roots.take_if(|it| it == Path::new("system")).is_some();
+    let mode = take("sslmode", "PGSSLMODE");
+    let mode = match mode.as_deref().unwrap_or(if is_system { "verify-full" } else { "prefer" }) {
+        "verify-full" => {
+            let roots = tls.roots.or_else(|| tls::system_roots(variable("SSL_CERT_FILE")));
+            tls.roots = Some(roots.ok_or("this system has no file of CAs: give sslrootcert=FILE")?);
+            tls.checks_name = true;
+            SslMode::Require
+        }
+        // Anybody can get a certificate from the system's CAs.
+        _ if is_system => return Err("sslrootcert=system needs sslmode=verify-full".into()),
+        "verify-ca" if tls.roots.is_none() => return Err("verify-ca needs sslrootcert=FILE".into()),
+        "require" | "verify-ca" => SslMode::Require,
+        // Unlike libpq, the driver goes on without TLS only if the server has none.
+        "allow" | "prefer" => SslMode::Prefer,
+        "disable" => return Ok((SslMode::Disable, Tls::default())),
         _ => {
-            return Err(
-                "sslmode must be disable, allow, prefer, require, verify-ca or verify-full"
-                    .to_owned(),
-            );
+            return Err("sslmode must be disable, prefer, require, verify-ca or verify-full".into());
         }
     };
-    let trust = match (mode, roots.filter(|_| !is_system)) {
-        ("verify-full", Some(roots)) => Trust::Name(roots),
-        ("verify-full", None) => Trust::system(variable("SSL_CERT_FILE"))?,
-        // Anybody can get a certificate from the system's CAs.
-        _ if is_system => return Err("sslrootcert=system needs sslmode=verify-full".to_owned()),
-        ("verify-ca", None) => return Err("sslmode=verify-ca needs sslrootcert=FILE".to_owned()),
-        (_, Some(roots)) => Trust::Issuer(roots),
-        (_, None) => Trust::Any,
-    };
-    Ok((tries, trust))
+    Ok((mode, tls))
 }

@@ -1,142 +1,92 @@
-//! TLS to PostgreSQL, by rustls. The handshake is made here, so that the driver is compiled for one type of stream.
+//! TLS to PostgreSQL, by rustls. All files are read again for each connection.
 
-use std::future::{Ready, ready};
-use std::io;
-use std::path::PathBuf;
-use std::pin::Pin;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::task::{Context, Poll};
 
-use ring::digest::{SHA256, SHA384, SHA512, digest};
-use rustls::ClientConfig;
-use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, ReadBuf};
-use tokio::net::TcpStream;
-use tokio_postgres::tls::{ChannelBinding, TlsConnect, TlsStream};
-use tokio_rustls::TlsConnector;
+use rustls::client::WebPkiServerVerifier;
+use rustls::pki_types::PrivateKeyDer;
+use rustls::pki_types::pem::PemObject;
+use rustls::version::{TLS12, TLS13};
+use rustls::{ClientConfig, RootCertStore};
+use tokio_postgres_rustls::MakeRustlsConnect;
 
-use super::trust::{self, Trust};
-use crate::model::text::shown;
-use crate::net::tls::{PROVIDER, server_name};
+use super::p521::PROVIDER;
+use super::trust::Verifier;
 
-/// The message SSLRequest.
-const REQUEST: [u8; 8] = [0, 0, 0, 8, 4, 210, 22, 47];
+/// Where Debian, Red Hat, SUSE, and Alpine or macOS keep their CAs.
+const SYSTEM_ROOTS: [&str; 4] = [
+    "/etc/ssl/certs/ca-certificates.crt",
+    "/etc/pki/tls/certs/ca-bundle.crt",
+    "/etc/ssl/ca-bundle.pem",
+    "/etc/ssl/cert.pem",
+];
 
+#[derive(Default)]
 pub(super) struct Tls {
-    pub trust: Trust,
-    /// The files of the relay's certificate and key.
-    pub own: Option<(PathBuf, PathBuf)>,
+    /// Without CAs, any certificate is accepted.
+    pub roots: Option<PathBuf>,
+    pub revoked: Option<PathBuf>,
+    /// The relay's own.
+    pub certificate: Option<PathBuf>,
+    pub key: Option<PathBuf>,
+    pub checks_name: bool,
+    pub needs_1_3: bool,
 }
 
 impl Tls {
-    /// By the files as they are now.
-    pub(super) fn config(&self) -> Result<ClientConfig, String> {
-        let verifier = self.trust.verifier(PROVIDER.signature_verification_algorithms)?;
+    pub(super) fn connector(&self) -> Result<(MakeRustlsConnect, Arc<Verifier>), String> {
+        let versions: &[_] = if self.needs_1_3 { &[&TLS13] } else { &[&TLS13, &TLS12] };
+        let verifier = Arc::new(self.verifier()?);
         let builder = ClientConfig::builder_with_provider(PROVIDER.clone())
-            .with_safe_default_protocol_versions()
-            .expect("the provider has the default versions")
+            .with_protocol_versions(versions)
+            .expect("the provider has both versions")
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(verifier));
-        let Some((chain, key)) = &self.own else { return Ok(builder.with_no_client_auth()) };
-        let key = PrivateKeyDer::from_pem_file(key)
+            .with_custom_certificate_verifier(verifier.clone());
+        let Some(certificate) = &self.certificate else {
+            return Ok((MakeRustlsConnect::new(builder.with_no_client_auth()), verifier));
+        };
+        let key = PrivateKeyDer::from_pem_file(self.key.as_ref().ok_or("sslcert needs sslkey")?)
             .map_err(|_| "cannot read an unencrypted key in PEM from sslkey")?;
-        builder
-            .with_client_auth_cert(trust::certificates(chain)?, key)
-            .map_err(|error| format!("cannot use sslcert and sslkey: {error}"))
+        let config = builder.with_client_auth_cert(read(certificate)?, key);
+        let config = config.map_err(|error| format!("cannot use sslcert and sslkey: {error}"))?;
+        Ok((MakeRustlsConnect::new(config), verifier))
     }
 
-    /// None if the server has no TLS.
-    pub(super) async fn begin(
-        &self,
-        host: &str,
-        mut stream: TcpStream,
-    ) -> Result<Option<Stream>, String> {
-        let failed =
-            |error: io::Error| format!("the TLS handshake failed: {}", shown(error.to_string()));
-        stream.write_all(&REQUEST).await.map_err(failed)?;
-        // Only one byte is read, so nothing that was injected behind it can pass for encrypted.
-        if stream.read_u8().await.map_err(failed)? != b'S' {
-            return Ok(None);
-        }
-        let connector = TlsConnector::from(Arc::new(self.config()?));
-        let stream = connector.connect(server_name(host)?, stream).await.map_err(failed)?;
-        let certificate = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
-        Ok(Some(Stream { binding: certificate.and_then(binding), inner: Box::pin(stream) }))
-    }
-}
-
-/// The certificate's hash for SCRAM's channel binding, by RFC 5929. None if its signature is neither RSA's nor ECDSA's.
-fn binding(certificate: &CertificateDer<'_>) -> Option<Vec<u8>> {
-    let signature = trust::parse(certificate).ok()?.signature_algorithm.algorithm.to_id_string();
-    let hash = match signature.as_str() {
-        "1.2.840.113549.1.1.5" | "1.2.840.113549.1.1.11" | "1.2.840.10045.4.3.2" => &SHA256,
-        "1.2.840.113549.1.1.12" | "1.2.840.10045.4.3.3" => &SHA384,
-        "1.2.840.113549.1.1.13" | "1.2.840.10045.4.3.4" => &SHA512,
-        _ => return None,
-    };
-    Some(digest(hash, certificate).as_ref().to_vec())
-}
-
-trait Io: AsyncRead + AsyncWrite + Send {}
-
-impl<T: AsyncRead + AsyncWrite + Send> Io for T {}
-
-/// A connection, with or without TLS.
-pub(super) struct Stream {
-    inner: Pin<Box<dyn Io>>,
-    binding: Option<Vec<u8>>,
-}
-
-impl Stream {
-    pub(super) fn plain(stream: impl AsyncRead + AsyncWrite + Send + 'static) -> Self {
-        Self { inner: Box::pin(stream), binding: None }
+    fn verifier(&self) -> Result<Verifier, String> {
+        let revoked = self.revoked.as_deref().map(read).transpose()?;
+        let Some(path) = &self.roots else {
+            return revoked
+                .is_none()
+                .then(Verifier::default)
+                .ok_or_else(|| "sslcrl needs sslrootcert".into());
+        };
+        let (mut listed, mut roots) = (read(path)?, RootCertStore::empty());
+        roots.add_parsable_certificates(listed.iter().cloned());
+        // Only rustls can look a certificate up in a revocation list.
+        listed.retain(|_| revoked.is_none());
+        let web = WebPkiServerVerifier::builder_with_provider(roots.into(), PROVIDER.clone())
+            .with_crls(revoked.unwrap_or_default())
+            .enforce_revocation_expiration()
+            .build()
+            .map_err(|error| format!("cannot use sslrootcert or sslcrl: {error}"))?;
+        Ok(Verifier {
+            web: Some(web),
+            listed,
+            checks_name: self.checks_name,
+            was_asked: false.into(),
+        })
     }
 }
 
-/// Gives the driver its stream back, in place of a handshake.
-pub(super) struct AsItIs;
-
-impl TlsConnect<Stream> for AsItIs {
-    type Stream = Stream;
-    type Error = !;
-    type Future = Ready<Result<Stream, !>>;
-
-    fn connect(self, stream: Stream) -> Self::Future {
-        ready(Ok(stream))
-    }
+/// `chosen` is the value of `SSL_CERT_FILE`.
+pub(super) fn system_roots(chosen: Option<String>) -> Option<PathBuf> {
+    let found = || SYSTEM_ROOTS.into_iter().map(PathBuf::from).find(|path| path.exists());
+    chosen.map(PathBuf::from).or_else(found)
 }
 
-impl TlsStream for Stream {
-    fn channel_binding(&self) -> ChannelBinding {
-        self.binding.clone().map_or_else(ChannelBinding::none, ChannelBinding::tls_server_end_point)
-    }
-}
-
-impl AsyncRead for Stream {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        self.inner.as_mut().poll_read(cx, buffer)
-    }
-}
-
-impl AsyncWrite for Stream {
-    fn poll_write(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        self.inner.as_mut().poll_write(cx, bytes)
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.inner.as_mut().poll_flush(cx)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.inner.as_mut().poll_shutdown(cx)
-    }
+/// At least one.
+fn read<T: PemObject>(path: &Path) -> Result<Vec<T>, String> {
+    let all = T::pem_file_iter(path).and_then(Iterator::collect::<Result<Vec<_>, _>>);
+    let all = all.ok().filter(|all| !all.is_empty());
+    all.ok_or_else(|| format!("{} cannot be read, or is not the right kind of PEM", path.display()))
 }

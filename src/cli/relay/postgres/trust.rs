@@ -1,69 +1,39 @@
-//! Which certificates of the server are accepted. libpq accepts more than the web's rules do.
+//! Which certificates of the server are accepted: those that rustls accepts, and those that PostgreSQL's manual makes.
 
-use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
+use rustls::CertificateError::{BadEncoding, NotValidForName, NotValidForNameContext};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
-use rustls::crypto::{self, WebPkiSupportedAlgorithms};
-use rustls::pki_types::pem::PemObject as _;
+use rustls::client::{WebPkiServerVerifier, verify_server_name};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
-use rustls::{CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
-use x509_parser::certificate::X509Certificate;
+use rustls::{DigitallySignedStruct, Error, SignatureScheme, crypto};
+use x509_parser::prelude::{X509Certificate, X509Version};
 
-/// Where Debian, Red Hat, SUSE, and Alpine or macOS keep their CAs.
-const SYSTEM_ROOTS: [&str; 4] = [
-    "/etc/ssl/certs/ca-certificates.crt",
-    "/etc/pki/tls/certs/ca-bundle.crt",
-    "/etc/ssl/ca-bundle.pem",
-    "/etc/ssl/cert.pem",
-];
+use super::p521::ALGORITHMS;
 
-/// What is checked. The paths are files of CAs.
-pub(super) enum Trust {
-    Any,
-    Issuer(PathBuf),
-    /// The issuer and the host's name.
-    Name(PathBuf),
-}
-
-impl Trust {
-    /// The system's CAs. `chosen` is the value of `SSL_CERT_FILE`.
-    pub(super) fn system(chosen: Option<String>) -> Result<Self, String> {
-        let found = || SYSTEM_ROOTS.into_iter().map(PathBuf::from).find(|path| path.exists());
-        let path = chosen.map(PathBuf::from).or_else(found);
-        Ok(Self::Name(path.ok_or("this system has no file of CAs: give sslrootcert=FILE")?))
-    }
-
-    /// Reads the CAs.
-    pub(super) fn verifier(
-        &self,
-        algorithms: WebPkiSupportedAlgorithms,
-    ) -> Result<Verifier, String> {
-        let listed = match self {
-            Self::Any => Vec::new(),
-            Self::Issuer(path) | Self::Name(path) => certificates(path)?,
-        };
-        let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(listed.iter().cloned());
-        Ok(Verifier { listed, roots, checks_name: matches!(self, Self::Name(_)), algorithms })
-    }
-}
-
-/// At least one.
-pub(super) fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
-    let all = CertificateDer::pem_file_iter(path).and_then(Iterator::collect::<Result<Vec<_>, _>>);
-    let all = all.ok().filter(|all| !all.is_empty());
-    all.ok_or_else(|| format!("cannot read a certificate in PEM from {}", path.display()))
-}
-
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Verifier {
-    /// Empty if any certificate is accepted.
-    listed: Vec<CertificateDer<'static>>,
-    roots: RootCertStore,
-    checks_name: bool,
-    algorithms: WebPkiSupportedAlgorithms,
+    /// None if any certificate is accepted.
+    pub web: Option<Arc<WebPkiServerVerifier>>,
+    /// The certificates of `sslrootcert`.
+    pub listed: Vec<CertificateDer<'static>>,
+    pub checks_name: bool,
+    /// The driver does not tell whether a connection has TLS.
+    pub was_asked: AtomicBool,
+}
+
+impl Verifier {
+    /// The manual's certificates are their own CA, or have version 1 and come straight from a CA. rustls refuses both.
+    fn is_of_manual(&self, own: &CertificateDer<'_>, parsed: &X509Certificate<'_>) -> bool {
+        let has_signed = |ca: X509Certificate<'_>| {
+            ca.is_ca() && parsed.verify_signature(Some(ca.public_key())).is_ok()
+        };
+        let is_signed = || self.listed.iter().flat_map(parse).any(has_signed);
+        parsed.validity().is_valid()
+            && (self.listed.contains(own) || (parsed.version == X509Version::V1 && is_signed()))
+    }
 }
 
 impl ServerCertVerifier for Verifier {
@@ -72,18 +42,18 @@ impl ServerCertVerifier for Verifier {
         own: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
         name: &ServerName<'_>,
-        _: &[u8],
+        ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
+        self.was_asked.store(true, Ordering::Relaxed);
         let parsed = parse(own)?;
-        if self.listed.contains(own) {
-            // PostgreSQL's manual makes a self-signed certificate that is its own CA.
-            if !parsed.validity().is_valid() {
-                return Err(CertificateError::Expired.into());
+        if let Some(web) = self.web.as_ref().filter(|_| !self.is_of_manual(own, &parsed)) {
+            match web.verify_server_cert(own, intermediates, name, ocsp, now) {
+                // rustls checks the name last.
+                Err(Error::InvalidCertificate(NotValidForName | NotValidForNameContext { .. })) => {
+                }
+                verdict => return verdict,
             }
-        } else if !self.listed.is_empty() {
-            let (own, all) = (ParsedCertificate::try_from(own)?, self.algorithms.all);
-            verify_server_cert_signed_by_trust_anchor(&own, &self.roots, intermediates, now, all)?;
         }
         if self.checks_name && !has_common_name(&parsed, &name.to_str()) {
             verify_server_name(&ParsedCertificate::try_from(own)?, name)?;
@@ -97,7 +67,7 @@ impl ServerCertVerifier for Verifier {
         own: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        crypto::verify_tls12_signature(message, own, signature, &self.algorithms)
+        crypto::verify_tls12_signature(message, own, signature, &ALGORITHMS)
     }
 
     fn verify_tls13_signature(
@@ -108,17 +78,16 @@ impl ServerCertVerifier for Verifier {
     ) -> Result<HandshakeSignatureValid, Error> {
         // By its key alone, because rustls cannot parse a certificate of version 1.
         let key = parse(own)?.tbs_certificate.subject_pki.raw.into();
-        crypto::verify_tls13_signature_with_raw_key(message, &key, signature, &self.algorithms)
+        crypto::verify_tls13_signature_with_raw_key(message, &key, signature, &ALGORITHMS)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.algorithms.supported_schemes()
+        ALGORITHMS.supported_schemes()
     }
 }
 
-pub(super) fn parse<'a>(certificate: &'a CertificateDer<'_>) -> Result<X509Certificate<'a>, Error> {
-    let parsed = x509_parser::parse_x509_certificate(certificate);
-    Ok(parsed.map_err(|_| CertificateError::BadEncoding)?.1)
+fn parse<'a>(certificate: &'a CertificateDer<'_>) -> Result<X509Certificate<'a>, Error> {
+    Ok(x509_parser::parse_x509_certificate(certificate).map_err(|_| BadEncoding)?.1)
 }
 
 /// The common name counts only in a certificate without alternative names.
