@@ -29,7 +29,7 @@ mod named_push;
 mod names;
 mod options;
 mod queues;
-mod random;
+pub(crate) mod random;
 mod release;
 mod replica;
 mod replicas;

@@ -17,7 +17,7 @@ pub(super) fn bits() -> u64 {
 }
 
 /// A random name of 32 hexadecimal digits. The chance of a collision is about one in 2^128.
-pub(super) fn name() -> String {
+pub(crate) fn name() -> String {
     format!("{:032x}", u128::from_le_bytes(bytes()))
 }
 

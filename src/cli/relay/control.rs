@@ -1,11 +1,15 @@
 //! Rows that hold a signal or a cancel. docs/reference/outbox.md has their format.
 //!
-//! Such a row takes two batches. The first finds the jobs with its key, and writes their ids to the row. The second acts on
-//! those ids. A call by key could come late, from a slow relay, and reach the job of a later row.
+//! Such a row takes two steps, each in a batch. The first finds the jobs with its key, and writes their ids to the row. The
+//! second acts on those ids. A call by key could come late, from a slow relay, and reach the job of a later row.
 
+use std::collections::BTreeMap;
+use std::sync::OnceLock;
+
+use futures_util::{StreamExt as _, stream};
 use serde::{Deserialize, Serialize};
 
-use super::table::{Change, Claim, Row};
+use super::table::{Claim, Kept, Row};
 use crate::client::{CallError, Client, FlowAction, NewSignal};
 use crate::net::proto::change_flow_request::{Action, By};
 use crate::net::proto::{ChangeFlowRequest, SendSignalRequest, send_signal_request};
@@ -14,6 +18,8 @@ use crate::net::proto::{ChangeFlowRequest, SendSignalRequest, send_signal_reques
 const MARK: u8 = 0;
 /// How often a signal is tried again while its job has no room: for about 3 s. That job must not hold up its queue for longer.
 const MAX_REFUSALS: i32 = 5;
+/// How many calls a batch has in flight. A small replica takes only 170 from all its callers.
+const AT_ONCE: usize = 16;
 
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -25,15 +31,58 @@ enum Call {
 #[derive(Serialize, Deserialize)]
 pub(super) struct Control {
     call: Call,
-    key: String,
+    pub key: String,
     key_scope: String,
     topics: Option<Vec<String>>,
     name: Option<String>,
     text: Option<String>,
     /// The jobs that a relay has found, in the order of their calls.
-    ids: Option<Vec<u64>>,
+    pub ids: Option<Vec<u64>>,
     /// The signal's idempotency key. It is written with the ids.
     once: Option<String>,
+}
+
+/// Takes the next step of each row, in order among those of one key. Gives the rows that stay in the table, and the failure
+/// after which their queue must pause.
+pub(super) async fn send(
+    client: &Client,
+    claim: &Claim,
+    controls: Vec<(&Row, Control)>,
+) -> (Vec<Kept>, Option<CallError>) {
+    let (mut by_key, failure) = (BTreeMap::<_, Vec<_>>::new(), OnceLock::new());
+    for (row, control) in controls {
+        by_key.entry(control.key.clone()).or_default().push((row, control));
+    }
+    let in_order = async |rows: Vec<(&Row, Control)>| {
+        let mut kept = Vec::new();
+        for (row, control) in rows {
+            kept.extend(match failure.get() {
+                Some(_) => Some(Kept::of(row)),
+                None => control.step(client, claim, row).await.unwrap_or_else(|error| {
+                    let kept = after_error(row, &error);
+                    if !kept.is_dead {
+                        failure.get_or_init(|| error);
+                    }
+                    Some(kept)
+                }),
+            });
+        }
+        kept
+    };
+    let keys: Vec<_> = by_key.into_values().map(&in_order).collect();
+    let kept = stream::iter(keys).buffer_unordered(AT_ONCE).concat().await;
+    (kept, failure.into_inner())
+}
+
+/// The row can leave its batch even if the call was executed, because each step is safe to repeat.
+fn after_error(row: &Row, error: &CallError) -> Kept {
+    let is_dead = match error.reason() {
+        "SIGNALS_FULL" => row.refusals >= MAX_REFUSALS,
+        "JOB_DEAD" | "KEY_AMBIGUOUS" => true,
+        _ => is_gone(error) || is_invalid(error),
+    };
+    let refusals = row.refusals + i32::from(!is_dead && error.reason() == "SIGNALS_FULL");
+    Kept { is_dead, refusals, error: error.to_string(), ..Kept::of(row) }
 }
 
 impl Control {
@@ -45,31 +94,13 @@ impl Control {
         (!control.key.is_empty()).then_some(control)
     }
 
-    /// Takes the row's next step. Also gives the failure after which its queue must pause.
-    pub(super) async fn send(
+    /// None if the row is done.
+    async fn step(
         self,
         client: &Client,
         claim: &Claim,
         row: &Row,
-    ) -> (Change, Option<CallError>) {
-        let error = match self.step(client, claim, row).await {
-            Ok(change) => return (change, None),
-            Err(error) => error,
-        };
-        let why = error.to_string();
-        match error.reason() {
-            "SIGNALS_FULL" if row.refusals < MAX_REFUSALS => (Change::Dissolve(why), Some(error)),
-            "SIGNALS_FULL" | "JOB_DEAD" | "KEY_AMBIGUOUS" => {
-                (Change::SetDead(vec![row.id], why), None)
-            }
-            _ if is_gone(&error) || is_invalid(&error) => {
-                (Change::SetDead(vec![row.id], why), None)
-            }
-            _ => (Change::Note(why), Some(error)),
-        }
-    }
-
-    async fn step(self, client: &Client, claim: &Claim, row: &Row) -> Result<Change, CallError> {
+    ) -> Result<Option<Kept>, CallError> {
         let (_, queue) = claim.target.split_once(':').unwrap_or_default();
         let Some(ids) = &self.ids else {
             let ids = match self.find(client, queue).await {
@@ -77,11 +108,11 @@ impl Control {
                 found => found?,
             };
             return Ok(match self.call {
-                _ if !ids.is_empty() => self.with(ids, &claim.batch),
-                Call::Cancel => Change::Delete { refused: None },
+                _ if !ids.is_empty() => Some(self.with(ids, claim, row)),
+                Call::Cancel => None,
                 Call::Signal => {
-                    let why = format!("no job of {} has the key {}", self.key_scope, self.key);
-                    Change::SetDead(vec![row.id], why)
+                    let error = format!("no job of {} has the key {}", self.key_scope, self.key);
+                    Some(Kept { is_dead: true, error, ..Kept::of(row) })
                 }
             });
         };
@@ -97,52 +128,33 @@ impl Control {
                 return Err(error);
             }
         }
-        Ok(Change::Delete { refused: None })
+        Ok(None)
     }
 
     /// The jobs that a call by key would reach now. For a cancel the newest comes first, or a successor could begin.
     async fn find(&self, client: &Client, queue: &str) -> Result<Vec<u64>, CallError> {
         let (queue, key, key_scope) = (queue.to_owned(), self.key.clone(), self.key_scope.clone());
         let (topics, dry_run) = (self.topics.clone().unwrap_or_default(), true);
-        Ok(if self.call == Call::Signal {
-            let (by, name) =
-                (Some(send_signal_request::By::Key(key)), self.name.clone().unwrap_or_default());
-            vec![
-                client
-                    .read(SendSignalRequest {
-                        queue,
-                        by,
-                        name,
-                        key_scope,
-                        topics,
-                        dry_run,
-                        ..Default::default()
-                    })
-                    .await?
-                    .id,
-            ]
-        } else {
-            let (by, action) = (Some(By::Key(key)), Action::Cancel.into());
-            client
-                .read(ChangeFlowRequest {
-                    queue,
-                    by,
-                    action,
-                    key_scope,
-                    topics,
-                    dry_run,
-                    ..Default::default()
-                })
-                .await?
-                .ids
-        })
+        if self.call == Call::Signal {
+            let by = Some(send_signal_request::By::Key(key));
+            let name = self.name.clone().unwrap_or_default();
+            let request =
+                SendSignalRequest { queue, by, name, key_scope, topics, ..Default::default() };
+            return Ok(vec![client.read(SendSignalRequest { dry_run, ..request }).await?.id]);
+        }
+        let (by, action) = (Some(By::Key(key)), Action::Cancel.into());
+        let request =
+            ChangeFlowRequest { queue, by, action, key_scope, topics, ..Default::default() };
+        Ok(client.read(ChangeFlowRequest { dry_run, ..request }).await?.ids)
     }
 
-    fn with(self, ids: Vec<u64>, once: &str) -> Change {
-        let found = Self { ids: Some(ids), once: Some(once.to_owned()), ..self };
+    fn with(self, ids: Vec<u64>, claim: &Claim, row: &Row) -> Kept {
+        let found =
+            Self { ids: Some(ids), once: Some(format!("{}/{}", claim.batch, row.id)), ..self };
         let mut item = vec![MARK];
         serde_json::to_writer(&mut item, &found).expect("it has only texts and numbers");
-        Change::Rewrite(item)
+        // Its refusals so far were those of jobs in its batches.
+        Kept { item, refusals: 0, ..Kept::of(row) }
     }
 }
 

@@ -3,18 +3,19 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use ring::rand::{SystemRandom, generate};
 use tokio::time::Instant;
 
 use super::table::{Claim, Waiting};
+use crate::client::random;
 use crate::model::operation::work::limits::{MAX_BODY, MAX_ITEMS};
-use crate::model::text::hex;
 
 /// Each refusal takes the place of a response that the replicas remember, so they must not come too often.
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(5);
 /// What the cluster adds to the size of a job, at most: its topic, its push time and some lengths.
 const OVERHEAD: usize = 200;
+/// The `request_id` of a signal's row.
+const SIGNAL: &str = "signal";
 /// Another relay locks rows only for a moment. After this time, somebody else has them.
 const LOCKED: Duration = Duration::from_secs(3);
 
@@ -69,16 +70,19 @@ impl Pace {
             let is_due = self.has_failed || since.elapsed() >= hold_off;
             return is_due.then(|| Claim { target, batch, ids: Vec::new(), newest: 0 });
         }
-        // A row with the sender's request_id is a request of its own.
+        // A cancel, or a job with the sender's request_id, is a batch of its own.
         let mut size = 0;
         let fitting = self.ahead.iter().take(self.limit).take_while(|row| {
             size += row.length + OVERHEAD;
-            !row.has_request_id && size <= MAX_BODY
+            ["", SIGNAL].contains(&row.request_id.as_str()) && size <= MAX_BODY
         });
         let count = fitting.count().max(1).min(self.ahead.len());
         let newest = self.ahead.range(..count).map(|row| row.created).max()?;
+        // A signal needs a second batch before the rows behind it.
+        let has_signal = self.ahead.range(..count).any(|row| row.request_id == SIGNAL);
         let ids = self.ahead.drain(..count).map(|row| row.id).collect();
-        Some(Claim { target, batch: random_name(), ids, newest })
+        self.ahead.retain(|_| !has_signal);
+        Some(Claim { target, batch: random::name(), ids, newest })
     }
 
     /// The batch is stored.
@@ -117,23 +121,18 @@ impl Pace {
     }
 }
 
-fn random_name() -> String {
-    let bytes = generate::<[u8; 16]>(&SystemRandom::new()).expect("the system gives random bytes");
-    hex(&bytes.expose())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn row(id: i64) -> Waiting {
-        Waiting { id, created: 0, length: 10, has_request_id: false, batch: None }
+        Waiting { id, created: 0, length: 10, request_id: String::new(), batch: None }
     }
 
     #[test]
     fn a_batch_fits_into_one_request() {
         let mut rows: Vec<_> = (0..110).map(row).collect();
-        rows[102].has_request_id = true;
+        rows[102].request_id = "own".into();
         (rows[105].length, rows[107].length) = (MAX_BODY, MAX_BODY - 1_000);
         let mut pace = Pace::new();
         pace.plan(rows);

@@ -3,8 +3,8 @@
 use prost::Message as _;
 use ring::digest::{SHA256, digest};
 
-use super::control::{Control, is_invalid};
-use super::table::{Change, Claim, Row};
+use super::control::{self, Control, is_invalid};
+use super::table::{Change, Claim, Kept, Row};
 use crate::client::{CallError, Client, Commit, NewJob, Outcome};
 use crate::model::operation::RequestName;
 use crate::model::text::hex;
@@ -19,35 +19,38 @@ pub(super) struct Sent {
     pub failure: Option<CallError>,
 }
 
+/// The batch's jobs go first, and then its signals take a step. That ends at the first row that must wait for such a step:
+/// a job with the key of an earlier signal, or a row that is at another step than the first. All relays find the same end.
 pub(super) async fn send(client: &Client, claim: &Claim, rows: Vec<Row>) -> Sent {
     let sent = |change, failure| Sent { change, rows: rows.len(), failure };
-    if let [row] = &rows[..]
-        && let Some(control) = Control::of(row)
-    {
-        let (change, failure) = control.send(client, claim, row).await;
-        return sent(change, failure);
-    }
-    let mut jobs = Vec::new();
+    let has_ids = rows.first().and_then(Control::of).is_some_and(|it| it.ids.is_some());
+    let (mut jobs, mut controls, mut kept) = (Vec::new(), Vec::<(_, Control)>::new(), Vec::new());
     for row in &rows {
-        let why = match row.item.as_deref().map(NewItem::decode) {
-            Some(Ok(item)) => {
-                jobs.push(NewJob(item));
-                continue;
-            }
-            Some(Err(_)) => "the column item cannot be decoded",
-            None => "the column item is longer than any job",
-        };
-        return sent(Change::SetDead(vec![row.id], why.to_owned()), None);
+        let goes_on = |with_ids: bool| kept.is_empty() && with_ids == has_ids;
+        let is_free = |key: &str| controls.iter().all(|(_, control)| control.key != key);
+        let dead = |why: &str| sent(Change::SetDead(vec![row.id], why.to_owned()), None);
+        match (Control::of(row), row.item.as_deref().map(NewItem::decode)) {
+            (Some(control), _) if goes_on(control.ids.is_some()) => controls.push((row, control)),
+            (None, Some(Ok(job))) if goes_on(false) && is_free(&job.key) => jobs.push(NewJob(job)),
+            (None, Some(Err(_))) => return dead("the column item cannot be decoded"),
+            (None, None) => return dead("the column item is longer than any job"),
+            _ => kept.push(Kept::of(row)),
+        }
     }
-    let commit = match claim.target.split_once(':').unwrap_or_default() {
-        ("topic", topic) => Commit::default().publish(topic, jobs),
-        (_, queue) => Commit::default().send(queue, jobs),
+    let own = rows.first().filter(|_| controls.is_empty());
+    let own = own.and_then(|row| Some((row.request_id.clone()?, row.refusals)));
+    let named = client.named(name(&claim.batch, own.as_ref()));
+    let error = match claim.target.split_once(':').unwrap_or_default() {
+        _ if jobs.is_empty() => None,
+        ("topic", topic) => named.commit_stored(Commit::default().publish(topic, jobs)).await.err(),
+        (_, queue) => named.commit_stored(Commit::default().send(queue, jobs)).await.err(),
     };
-    let own = rows.first().and_then(|row| Some((row.request_id.clone()?, row.refusals)));
-    let Err(error) = client.named(name(&claim.batch, own.as_ref())).commit_stored(commit).await
-    else {
+    let Some(error) = error else {
+        let (stepped, failure) = control::send(client, claim, controls).await;
+        kept.extend(stepped);
         let refused = own.filter(|(_, refusals)| *refusals > 0);
-        return sent(Change::Delete { refused }, None);
+        let change = if kept.is_empty() { Change::Delete { refused } } else { Change::Keep(kept) };
+        return sent(change, failure);
     };
     let is_invalid = is_invalid(&error);
     let (why, is_reused) = (error.to_string(), error.reason() == "REQUEST_REUSED");

@@ -267,18 +267,25 @@ impl Relay {
             return Found::Work;
         }
         pace.start_over();
-        if let Change::Rewrite(_) = change {
-            pace.stored();
-            return Found::Work;
+        let log_dead =
+            |ids: &[i64], why: &str| error!(to = target(), ?ids, "rows are dead: {}", shown(why));
+        match change {
+            Change::Keep(kept) => {
+                let dead = kept.iter().filter(|row| row.is_dead);
+                let dead = dead.map(|row| log_dead(&[row.id], &row.error)).count();
+                metrics.sent(rows - kept.len());
+                if failure.is_none() || kept.len() - dead < *rows {
+                    pace.stored();
+                }
+                if failure.is_none() && dead == 0 {
+                    return Found::Work;
+                }
+            }
+            Change::SetDead(ids, why) => log_dead(ids, why),
+            Change::Dissolve(_) => pace.shrink(),
+            Change::Delete { .. } | Change::Note(_) => {}
         }
         metrics.call_failed();
-        match change {
-            Change::SetDead(ids, why) => {
-                error!(to = target(), ?ids, "rows are dead: {}", shown(why))
-            }
-            Change::Dissolve(_) => pace.shrink(),
-            Change::Delete { .. } | Change::Note(_) | Change::Rewrite(_) => {}
-        }
         let Some(failure) = failure else {
             pace.has_failed = false;
             return Found::Work;

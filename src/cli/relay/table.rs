@@ -35,7 +35,7 @@ pub(super) struct Waiting {
     pub created: i64,
     /// Of its item, in bytes.
     pub length: usize,
-    pub has_request_id: bool,
+    pub request_id: String,
     pub batch: Option<String>,
 }
 
@@ -60,6 +60,23 @@ pub(super) struct Row {
     pub item: Option<Vec<u8>>,
 }
 
+/// A row that leaves its batch, and stays in the table.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct Kept {
+    pub id: i64,
+    /// Empty if it keeps its own.
+    pub item: Vec<u8>,
+    pub refusals: i32,
+    pub is_dead: bool,
+    pub error: String,
+}
+
+impl Kept {
+    pub(super) fn of(row: &Row) -> Self {
+        Self { id: row.id, refusals: row.refusals, ..Self::default() }
+    }
+}
+
 /// What becomes of a batch after its request.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Change {
@@ -70,8 +87,8 @@ pub(super) enum Change {
     Note(String),
     /// Its rows wait again. Only for a batch that the cluster has not stored and never will.
     Dissolve(String),
-    /// Its only row gets this item, and waits again. Of several relays with this batch, the first one decides.
-    Rewrite(Vec<u8>),
+    /// Only these rows are not done. Of several relays with this batch, the first one decides.
+    Keep(Vec<Kept>),
     /// These rows can never be sent.
     SetDead(Vec<i64>, String),
 }
@@ -112,6 +129,8 @@ impl Table {
         let mut found = BTreeMap::<usize, (String, Vec<Waiting>)>::new();
         for row in self.database.run(&self.transaction(&query)).await? {
             if row.len() == 1 {
+                // After a switchover, the same name or another host leads to the primary.
+                self.database.disconnect();
                 return Err(text(&row, 0).unwrap_or_default());
             }
             let (_, rows) = found
@@ -119,8 +138,8 @@ impl Table {
                 .or_insert_with(|| (text(&row, 1).unwrap_or_default(), Vec::new()));
             if text(&row, 2).is_some() {
                 let (id, length, created) = (number(&row, 2)?, number(&row, 3)?, number(&row, 6)?);
-                let (has_request_id, batch) = (text(&row, 4).is_some(), text(&row, 5));
-                rows.push(Waiting { id, created, length, has_request_id, batch });
+                let (request_id, batch) = (text(&row, 4).unwrap_or_default(), text(&row, 5));
+                rows.push(Waiting { id, created, length, request_id, batch });
             }
         }
         found.values_mut().for_each(|(_, rows)| rows.sort_by_key(|row| row.id));
@@ -199,12 +218,13 @@ impl Table {
         Ok((number(row, 0)?, number(row, 1)?))
     }
 
-    /// Gives a row of one text for each permission that is missing. An idle relay must not look ready then, and a table whose rows
-    /// are hidden would look empty.
+    /// Gives a row of one text for each thing that keeps the relay from its work. An idle relay must not look ready then, and a
+    /// table whose rows are hidden would look empty.
     fn obstacles(&self) -> String {
         let table = literal(&self.name);
         format!(
-            "SELECT format('permission denied: the role %I needs SELECT, UPDATE and DELETE on %s', current_user, {table})
+            "SELECT 'the database has become read-only' WHERE current_setting('transaction_read_only') = 'on'
+            UNION ALL SELECT format('permission denied: the role %I needs SELECT, UPDATE and DELETE on %s', current_user, {table})
             WHERE NOT (has_any_column_privilege({table}, 'UPDATE') AND has_table_privilege({table}, 'DELETE'))
             UNION ALL SELECT format('row-level security can hide rows: exempt the role from restrictive policies, and CREATE POLICY relay ON %s TO %I USING (true)', {table}, current_user)
             WHERE row_security_active({table}) AND EXISTS (SELECT FROM unnest(ARRAY['r', 'w', 'd']) command WHERE NOT COALESCE((
@@ -272,8 +292,16 @@ impl Table {
             ),
             Change::Note(error) => update("", error),
             Change::Dissolve(error) => update("batch = NULL, refusals = refusals + 1,", error),
-            Change::Rewrite(item) => {
-                update(&format!("batch = NULL, item = decode('{}', 'hex'),", hex(item)), "")
+            Change::Keep(rows) => {
+                let keep = |Kept { id, item, refusals, is_dead, error }: &Kept| {
+                    format!("({id}, decode('{}', 'hex'), {refusals}, {is_dead}, {})", hex(item), literal(error))
+                };
+                format!(
+                    "UPDATE {table} r SET batch = NULL, item = COALESCE(NULLIF(k.item, ''), r.item), refusals = k.refusals,
+                        dead = k.dead, error = k.error
+                    FROM (VALUES {}) k (id, item, refusals, dead, error) WHERE r.id = k.id AND batch = {batch}; {delete}",
+                    rows.iter().map(keep).collect::<Vec<_>>().join(",")
+                )
             }
             Change::SetDead(ids, error) => {
                 format!("{} AND id = ANY ({})", update("batch = NULL, dead = TRUE,", error), numbers(ids))

@@ -33,12 +33,7 @@ class Relay(Program):
 
     def get(self, path: str) -> tuple[int, str]:
         address = wait_for("the probe's address", lambda: re.search(r"health probe at (\S+)", self.log))[1]
-        try:
-            response = urllib.request.build_opener(urllib.request.ProxyHandler({})).open(address + path, timeout=60)
-        except urllib.error.HTTPError as error:
-            response = error
-        with response:
-            return response.status, response.read().decode()
+        return get(address + path)
 
     def metric(self, name: str) -> float:
         [value] = re.findall(rf"(?m)^ftqueue_relay_{name} (\S+)$", self.get("/metrics")[1])
@@ -46,6 +41,15 @@ class Relay(Program):
 
     def wait_until_ready(self) -> None:
         wait_for("a relay that is ready", lambda: self.get("/readyz")[0] == 200)
+
+
+def get(url: str) -> tuple[int, str]:
+    try:
+        response = urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, timeout=60)
+    except urllib.error.HTTPError as error:
+        response = error
+    with response:
+        return response.status, response.read().decode()
 
 
 def released_relay(folder: Path, url: str, *flags: str) -> Program:

@@ -13,8 +13,9 @@ import ftqueue
 import pytest
 from database import Postgres
 from ftqueue.testing import Cluster
+from ports import reserve_port
 from processes import Program, wait_for
-from support import BINARY, HERE, RELEASED, ROOT, Relay, released_relay
+from support import BINARY, HERE, RELEASED, ROOT, Relay, get, released_relay
 
 KINDS = ["program", "python"]
 each_relay = pytest.mark.parametrize("kind", KINDS)
@@ -58,7 +59,7 @@ def left(postgres: Postgres) -> list[tuple[Any, ...]]:
 def deletes_fail(postgres: Postgres) -> Iterator[None]:
     """A relay with --until-empty then ends between its call and its delete."""
     postgres.sql("""CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE ''no''; END';
-        CREATE TRIGGER refuse BEFORE DELETE ON ftqueue_outbox EXECUTE FUNCTION refuse()""")
+        CREATE TRIGGER refuse BEFORE DELETE ON ftqueue_outbox FOR EACH ROW EXECUTE FUNCTION refuse()""")
     yield
     postgres.sql("DROP FUNCTION refuse CASCADE")
 
@@ -126,7 +127,7 @@ def test_a_signal_without_a_job_is_dead_and_a_cancel_is_done(
 def test_a_job_without_room_holds_up_its_queue_only_briefly(
     postgres: Postgres, client: ftqueue.Client, kind: str
 ) -> None:
-    postgres.sql(SEND + "".join(map(signal, range(33))) + "SELECT ftqueue_send('behind')")
+    postgres.sql(SEND + "".join(map(signal, range(33))) + "SELECT ftqueue_send('behind', key => 'k')")
     with relay(kind, postgres):
         wait_for("the row behind", lambda: len(left(postgres)) == 1)
     assert jobs(client) == [(False, list(range(32))), (False, [])]
@@ -160,6 +161,49 @@ def test_a_repeat_neither_doubles_a_signal_nor_cancels_a_later_job(
         assert drain(first, postgres) and jobs(client)[0][0]
     client.push("default", [ftqueue.NewItem(b"{}", key="k", key_scope="t")])
     assert (drain(second, postgres), left(postgres), jobs(client)[1]) == (0, [], (False, []))
+
+
+@pytest.mark.parametrize("first, second", [KINDS, KINDS[::-1]])
+def test_signals_share_the_batches_of_sends(postgres: Postgres, client: ftqueue.Client, first: str, second: str) -> None:
+    postgres.sql("""CREATE TABLE batches (name text);
+        CREATE FUNCTION tally() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO batches VALUES (NEW.batch); RETURN NULL; END';
+        CREATE TRIGGER tally AFTER UPDATE ON ftqueue_outbox FOR EACH ROW EXECUTE FUNCTION tally()""")
+    orders = [(SEND + signal(1) + signal(2)).replace("'k'", f"'k{key}'") for key in range(40)]
+    # This signal must not reach the job behind it. So the first batch ends there, also when it is repeated.
+    postgres.sql("".join([*orders[:10], signal(3), SEND, *orders[10:]]))
+    with deletes_fail(postgres):
+        assert drain(first, postgres) and len(jobs(client)) == 10
+    assert drain(second, postgres) == 0
+    assert jobs(client) == [(False, [1, 2])] * 10 + [(False, [])] + [(False, [1, 2])] * 30
+    assert left(postgres) == [(True, "no job of t has the key k")]
+    assert postgres.sql("SELECT count(DISTINCT name) FROM batches")[0][0] <= 6
+
+
+def test_a_signal_that_comes_after_its_wait_is_reported(postgres: Postgres, cluster: Cluster) -> None:
+    app = ftqueue.App()
+
+    def pay(key: str) -> None:
+        postgres.sql(signal(1).replace("'k'", f"'{key}'"))
+        assert (drain("program", postgres), left(postgres)) == (0, [])
+
+    @app.task(name="t", key="{key}")
+    def order(job: ftqueue.Job, key: str) -> None:
+        if key == "early":
+            job.step("pay", pay, key)
+        try:
+            job.wait_for("paid", timeout=0)
+        except ftqueue.WaitTimeout:
+            job.step("pay", pay, key)
+
+    with contextlib.ExitStack() as stack:
+        address = reserve_port(stack)
+        cluster.kill(0)
+        cluster.start(0, "--metrics", address)
+        cluster.wait()
+        for key, unread in [("early", 0), ("late", 1)]:
+            order.send(key=key)
+            wait_for("the job's end", lambda: cluster.run(app) or not jobs(app.client))
+            assert f"ftqueue_signals_unread_total {unread}\n" in get(f"http://{address}/metrics")[1]
 
 
 @each_relay

@@ -14,11 +14,11 @@ from .._logger import log
 from .._plain import convert, pb
 from .._plain.steps import run
 from ..client import Client
-from ..errors import Error, InvalidRequest, NotFound, Unavailable
+from ..errors import Error, Unavailable
 from ..values import Seconds
 from . import control
 from .health import serve_in_thread
-from .table import Locked, QueryFailed, Row, Table
+from .table import Kept, Locked, QueryFailed, Row, Table
 from .watchdog import Watchdog
 
 # In seconds. Each refusal takes the place of an answer that the replicas remember, so they must not come too often.
@@ -26,6 +26,7 @@ _FIRST_PAUSE, _LONGEST_PAUSE = 0.1, 5.0
 _WARN_EVERY = 60
 _CHECK_EVERY = 5
 _RESTRICTED = "row-level security can hide rows: give the relay's role a policy USING (true), and no restrictive one"
+_DEAD = "the outbox's rows %s for %r are dead: %s"
 QUERY_TIMEOUT = 15
 
 
@@ -145,59 +146,60 @@ class Relay:
         return is_busy
 
     def _send(self, rows: list[Row], pace: _Pace) -> None:
-        first, items = rows[0], []
-        if len(rows) == 1 and (fields := control.decode(first)):
-            self._control(first, fields, pace)
-            return
+        """The jobs go first, and then the signals take a step.
+
+        That ends at the first row that must wait for such a step: a job with the key of an earlier signal, or a row
+        that is at another step than the first. All relays find the same end.
+        """
+        first, has_ids = rows[0], bool((control.decode(rows[0]) or {}).get("ids"))
+        items: list[pb.NewItem] = []
+        controls: list[tuple[Row, control.Fields]] = []
+        kept: list[Kept] = []
         for row in rows:
+            fields = control.decode(row)
             try:
-                items.append(pb.NewItem.FromString(bytes(row.item)))
+                item = pb.NewItem() if fields else pb.NewItem.FromString(bytes(row.item))
             except (DecodeError, TypeError, ValueError):
                 self._set_dead([row], "the column item cannot be decoded")
                 return
+            is_at_step = bool(fields and fields.get("ids")) == has_ids
+            if kept or not is_at_step or any(item.key == earlier["key"] for _, earlier in controls):
+                kept.append(Kept(row.id, row.refusals))
+            elif fields:
+                controls.append((row, fields))
+            else:
+                items.append(item)
+        own = None if controls else first.request_id
         kind, _, name = first.target.partition(":")
         batch = pb.Batch(topic=name, items=items) if kind == "topic" else pb.Batch(queue=name, items=items)
         # Rows with the same request_id go through the same names, and so reach the one that was stored.
-        request_id = f"outbox/{first.request_id}/{first.refusals}" if first.request_id else f"outbox/{first.batch}"
+        request_id = f"outbox/{own}/{first.refusals}" if own else f"outbox/{first.batch}"
         try:
-            run(self._client._session.call_once("Commit", pb.CommitRequest(pushes=[batch]), request_id))
+            if items:
+                run(self._client._session.call_once("Commit", pb.CommitRequest(pushes=[batch]), request_id))
         except Error as error:
             self._failed(rows, pace, error)
-        else:
-            self._cluster_problem = ""
-            if first.request_id and first.refusals:
-                # The cluster can have forgotten the refusals, and would then store a twin under an earlier name.
-                self._table.share_refusals(first)
-            self._table.delete(first.batch)
-            pace.limit, pace.pause = min(2 * pace.limit, convert.MAX_ITEMS), 0
+            return
+        if own and first.refusals:
+            # The cluster can have forgotten the refusals, and would then store a twin under an earlier name.
+            self._table.share_refusals(first)
+        stepped, failure = run(control.send(self._client._session, controls))
+        self._finish(rows, kept + stepped, pace, failure)
 
-    def _control(self, row: Row, fields: control.Fields, pace: _Pace) -> None:
-        self._cluster_problem = ""
-        try:
-            item = run(control.step(self._client._session, row, fields))
-        except Error as error:
-            is_full = error.reason == "SIGNALS_FULL" and row.refusals >= control.MAX_REFUSALS
-            if isinstance(error, NotFound) and fields["call"] == "cancel":
-                self._table.delete(row.batch)
-            elif isinstance(error, NotFound):
-                self._set_dead([row], f"no job of {fields['key_scope']} has the key {fields['key']}")
-            elif error.reason in ("JOB_DEAD", "KEY_AMBIGUOUS") or is_full:
-                self._set_dead([row], str(error))
-            else:
-                self._failed([row], pace, error)
-        else:
-            if item:
-                self._table.rewrite(row.batch, item)
-            else:
-                self._table.delete(row.batch)
-            pace.pause = 0
+    def _finish(self, rows: list[Row], kept: list[Kept], pace: _Pace, failure: Error | None) -> None:
+        self._cluster_problem = _problem_of_all(failure) if failure else ""
+        self._table.delete(rows[0].batch, kept)
+        for row in kept:
+            if row.dead:
+                log.error(_DEAD, [row.id], rows[0].target, row.error)
+        if not failure or sum(not row.dead for row in kept) < len(rows):
+            pace.limit, pace.pause = min(2 * pace.limit, convert.MAX_ITEMS), 0
+        if failure:
+            _hold_back(rows[0].target, pace, failure)
 
     def _failed(self, rows: list[Row], pace: _Pace, error: Error) -> None:
-        # A full or forbidden queue holds up only its own rows.
-        is_of_all = isinstance(error, Unavailable) or error.code == "UNAUTHENTICATED"
-        self._cluster_problem = str(error) if is_of_all else ""
-        # A proxy's refusal says nothing of the rows: another route may have stored them.
-        first, is_invalid = rows[0], isinstance(error, InvalidRequest) and "http_status" not in error.metadata
+        self._cluster_problem = _problem_of_all(error)
+        first, is_invalid = rows[0], control.is_invalid(error)
         if error.reason == "REQUEST_REUSED" or (is_invalid and len(rows) == 1):
             self._set_dead(rows, str(error))
             return
@@ -214,7 +216,12 @@ class Relay:
 
     def _set_dead(self, rows: list[Row], why: str) -> None:
         self._table.set_dead(rows, why)
-        log.error("the outbox's rows %s for %r are dead: %s", [row.id for row in rows], rows[0].target, why)
+        log.error(_DEAD, [row.id for row in rows], rows[0].target, why)
+
+
+def _problem_of_all(error: Error) -> str:
+    """A full or forbidden queue holds up only its own rows."""
+    return str(error) if isinstance(error, Unavailable) or error.code == "UNAUTHENTICATED" else ""
 
 
 def _hold_back(target: str, pace: _Pace, error: Error | QueryFailed) -> None:

@@ -57,7 +57,7 @@ def of_call(app: App, task: Task[Any], key: str, signal: tuple[Any, object] | No
         name, body = signals.encoded(*signal)
         limits.check_signal(name, body)
         fields |= {"call": "signal", "name": name, "text": body.decode()}
-    # A row with a request_id is a batch of its own.
+    # A relay forms its batches without reading the items.
     yield [{"target": f"queue:{task.queue}", "item": control.encode(fields), "request_id": fields["call"]}]
 
 

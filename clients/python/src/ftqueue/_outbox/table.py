@@ -54,6 +54,16 @@ class Row(NamedTuple):
     refusals: int
 
 
+class Kept(NamedTuple):
+    """A row that leaves its batch, and stays in the table."""
+
+    id: int
+    refusals: int
+    item: bytes | None = None
+    dead: bool = False
+    error: str = ""
+
+
 class QueryFailed(Exception):
     """Its cause is the error of the database."""
 
@@ -104,8 +114,16 @@ class Table:
                     return sorted(Row(*row) for row in rows)
         return []
 
-    def delete(self, batch: str) -> None:
-        self._run("DELETE FROM {} WHERE batch = :batch", batch=batch)
+    def delete(self, batch: str, kept: Sequence[Kept]) -> None:
+        """Deletes the batch's other rows. Of several relays with this batch, the first one decides."""
+        changes: list[str] = []
+        values: dict[str, Any] = {}
+        for at, row in enumerate(kept):
+            columns = {name: value for name, value in row._asdict().items() if name != "id" and value is not None}
+            new = ", ".join(f"{name} = :{name}{at}" for name in columns)
+            changes.append(f"UPDATE {{}} SET batch = NULL, {new} WHERE id = {row.id:d} AND batch = :batch")
+            values |= {f"{name}{at}": value for name, value in columns.items()}
+        self._run([*changes, "DELETE FROM {} WHERE batch = :batch"], batch=batch, **values)
 
     def note(self, batch: str, error: str) -> None:
         self._run("UPDATE {} SET error = :error WHERE batch = :batch", batch=batch, error=error)
@@ -114,10 +132,6 @@ class Table:
         """Only for a batch that the cluster has not stored and never will."""
         change = "UPDATE {} SET batch = NULL, refusals = refusals + 1, error = :error WHERE batch = :batch"
         self._run(change, batch=batch, error=error)
-
-    def rewrite(self, batch: str, item: bytes) -> None:
-        """Its only row waits again. Of several relays with this batch, the first one decides."""
-        self._run("UPDATE {} SET batch = NULL, item = :item, error = '' WHERE batch = :batch", batch=batch, item=item)
 
     def share_refusals(self, row: Row) -> None:
         """Raises the count of the waiting rows with this row's request_id. It reads the backlog of the row's target."""
@@ -166,10 +180,11 @@ class Table:
         return batch
 
     def _run(
-        self, statement: str, check: Callable[[int], None] = lambda _: None, **values: Any
+        self, sql: str | list[str], check: Callable[[int], None] = lambda _: None, **values: Any
     ) -> Sequence[Sequence[Any]]:
+        statements = [each.format(self._name) for each in ([sql] if isinstance(sql, str) else sql)]
         try:
-            return self._execute([*self._before, statement.format(self._name)], values, check)
+            return self._execute([*self._before, *statements], values, check)
         except _Taken:
             raise
         except Exception as error:
@@ -202,12 +217,12 @@ def flushing_sqlite(connection: Any, in_transaction: bool) -> Iterator[None]:
 
 
 def _one_request(first: Sequence[Sequence[Any]]) -> list[int]:
-    """The ids of the first rows that fit into a request. A row with the sender's request_id is a request of its own."""
+    """The ids of the first rows that fit into a request. A cancel, or a job with a request_id, goes alone."""
     ids: list[int] = []
     size = 0
     for _, id, length, request_id in first:
         size += length + _OVERHEAD
-        if request_id or size > convert.MAX_BYTES:
+        if request_id not in (None, "", "signal") or size > convert.MAX_BYTES:
             return ids or [id]
         ids.append(id)
     return ids
