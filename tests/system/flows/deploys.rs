@@ -181,7 +181,7 @@ async fn in_a_full_cluster_jobs_free_their_slot_and_repeat_no_step() {
     let cluster = Cluster::start_with(1, &[QUICK, ("FTQUEUE_MEMORY", "64MiB")]).await;
     let client = client(&cluster, ClientOptions::default());
     client
-        .send_jobs("top", ["step", "spawn"].map(|task| NewJob::task(task, json!({}))))
+        .send_jobs("top", ["step", "spawn", "long"].map(|task| NewJob::task(task, json!({}))))
         .await
         .unwrap();
     // A small queue would still get space.
@@ -200,10 +200,16 @@ async fn in_a_full_cluster_jobs_free_their_slot_and_repeat_no_step() {
     for (queue, count) in [("rest", 100), ("last", 1)] {
         while client.send_jobs(queue, vec![NewJob::new(""); count]).await.is_ok() {}
     }
-    let steps = Arc::new(AtomicU64::new(0));
+    let (steps, long_steps) = (Arc::new(AtomicU64::new(0)), Arc::new(AtomicU64::new(0)));
+    let counts = (steps, long_steps.clone());
     let lines = run_logged(Worker::new(client.clone(), ["top"]), move |job| {
-        let steps = steps.clone();
+        let (steps, long_steps) = counts.clone();
         async move {
+            // Such a value goes to the archive. The shorter one below stays in the checkpoint.
+            if job.task() == Some("long") {
+                let work = async { Ok((long_steps.fetch_add(1, Relaxed), "x".repeat(60_000))) };
+                job.step("large", work).await?;
+            }
             if job.task() == Some("spawn") {
                 job.spawn(Spawn::new("parts", "top"), 0..10, part).await?;
                 job.then("joined", [job.join::<()>().await?.len().to_string()]);
@@ -227,4 +233,7 @@ async fn in_a_full_cluster_jobs_free_their_slot_and_repeat_no_step() {
     }
     assert_eq!(output(&client).await, 1);
     assert_eq!(take(&client, "joined").await.body, b"10");
+    let is_gone = async || client.get_job("top", 3).await.err().ok_or("it is still there");
+    until("the long step is done", is_gone).await;
+    assert!(long_steps.load(Relaxed) <= 2, "it ran again before it had space");
 }
