@@ -39,7 +39,7 @@ SAMPLES = {
     ),
     "python": Sample('"$PYTHON" "$SAMPLES/tasks.py"', r"tasks\.py\D+\d+", echo=1),
     "rust": Sample('"$RUST_SAMPLE"', r"examples/worker\.rs:\d+"),
-    "go": Sample('"$GO_SAMPLE"', r"sample/main\.go:\d+", ignores_echo=True),
+    "go": Sample('"$GO_SAMPLE"', r"samples/go/main\.go:\d+", ignores_echo=True),
     "typescript": Sample('node "$SAMPLES/tasks.mjs"', r"tasks\.mjs:\d+", ignores_echo=True),
     "shell": Sample(
         'env WORKER=$$ "$FTQUEUE_BINARY" work jobs --parallel $CONCURRENCY ${TIME_LIMIT:+--time-limit ${TIME_LIMIT}s}'
