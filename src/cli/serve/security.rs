@@ -135,7 +135,7 @@ impl SecurityArguments {
         let refusal = needs_secret.map(|why| {
             format!(
                 "this replica needs a secret cluster key, since {why}: with the well-known key, anyone can join and read all \
-                 jobs. See --cluster-key-file. A running cluster changes its key as docs/operations/security.md says"
+                 jobs. See --cluster-key-file. To upgrade a cluster that has none, go back to its release, and rotate the key there: see docs/operations/security.md"
             )
         });
         let (change, key) = watch::channel(Secrets::WELL_KNOWN.key(cluster));

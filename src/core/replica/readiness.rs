@@ -18,8 +18,12 @@ impl Replica {
         if let Some(why) = self.describe_id_in_use() {
             return Some((Unavailable::NoView, why));
         }
-        if let Some(refusal) = self.lacks_majority(now) {
-            return Some(refusal);
+        if let Some((refusal, detail)) = self.lacks_majority(now) {
+            // The others may run, and be as silent as this one.
+            return Some(match &self.readiness {
+                Readiness::NotReady(Reason::Joining, why) => (refusal, why.clone()),
+                _ => (refusal, detail),
+            });
         }
         match (&self.status, &self.readiness) {
             (Status::Outside(_), Readiness::NotReady(_, why)) => {

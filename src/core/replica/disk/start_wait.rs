@@ -20,6 +20,8 @@ const REFUSAL_LASTS: Duration = Duration::from_secs(2);
 #[derive(Debug, Default)]
 pub(super) struct StartWait {
     starts: Option<Starts>,
+    /// Those that it waited for when it last looked.
+    awaited: ReplicaSet,
     /// Whether this incarnation was a member of a view that worked.
     has_worked: bool,
     /// When this replica was last seen to be a witness.
@@ -41,8 +43,11 @@ impl StartWait {
     pub(super) fn note_start(&mut self, now: Instant, id: ReplicaId) {
         let none = Starts { first: now, last: now, replicas: ReplicaSet::EMPTY };
         let starts = self.starts.get_or_insert(none);
-        starts.last = now;
-        starts.replicas.insert(id);
+        // A crash loop must not prolong the wait for ever.
+        if !starts.replicas.contains(id) {
+            starts.last = now;
+            starts.replicas.insert(id);
+        }
     }
 
     pub(super) fn has_begun(&self) -> bool {
@@ -66,10 +71,25 @@ impl Replica {
         let is_known = |id| self.peers.is_heard_or_down(id, now, silence, REFUSAL_LASTS);
         let in_touch = || self.known().filter(is_known) | ReplicaSet::of(self.me.id);
         let is_witness = works || self.is_witness(now) && self.quorum().is_met_by(in_touch());
+        self.warn_of_absent(now);
         let wait = &mut self.own_disk.start_wait;
         wait.witnessed = is_witness.then_some(now);
         if works || has_begun && wait.starts.is_some_and(|it| it.last < self.status_since) {
             (wait.starts, wait.has_worked) = (None, true);
+        }
+    }
+
+    /// Says once that the wait has run out.
+    fn warn_of_absent(&mut self, now: Instant) {
+        let awaited = self.awaited_at_start(now);
+        let before = std::mem::replace(&mut self.own_disk.start_wait.awaited, awaited);
+        let is_over = self.open_starts(now).is_some_and(|it| !self.start_wait_lasts(it.first, now));
+        let absent: Vec<_> = (before - awaited - self.connected(now)).iter().collect();
+        if is_over && !absent.is_empty() {
+            tracing::warn!(
+                replica = %self.me.id,
+                "no longer waiting for {}: if a disk is an old copy, answered calls can now be lost", in_words(&absent)
+            );
         }
     }
 
@@ -131,9 +151,12 @@ impl Replica {
         wanted - self.connected(now).filter(is_there)
     }
 
-    /// Whether a proposal needs the promise of every replica that can give one. A late one can have the only whole log.
-    pub(in crate::core::replica) fn needs_all_promises(&self, now: Instant) -> bool {
-        self.open_starts(now).is_some_and(|it| self.start_wait_lasts(it.last, now))
+    /// The replicas whose promises a proposal needs, however late they are: one can have the only whole log. That includes those
+    /// that were heard to start, and have fallen silent again.
+    pub(in crate::core::replica) fn needed_at_start(&self, now: Instant) -> ReplicaSet {
+        let starts = self.open_starts(now).filter(|it| self.start_wait_lasts(it.last, now));
+        let heard = starts.map_or(ReplicaSet::EMPTY, |it| it.replicas | self.connected(now));
+        (heard & self.quorum().all()) - self.peers.leaving()
     }
 
     /// Whether `restore` made this disk, and its cluster has had no view as far as the disk knows.

@@ -79,7 +79,9 @@ impl Replica {
         let of_use = self.quorum().all() | self.holders_of_all(now);
         let wanted = (health.connected & of_use) - health.leaving - proposal.excluded;
         let has_all = proposal.promised().includes(wanted);
-        (has_all || proposal.waited && !self.needs_all_promises(now)).then_some((number, proposal))
+        let needed = (self.needed_at_start(now) - proposal.excluded) | self.awaited_at_start(now);
+        (proposal.promised().includes(needed) && (has_all || proposal.waited))
+            .then_some((number, proposal))
     }
 
     /// How long after PREPARE to wait for promises beyond a majority's. It covers two syncs as slow as `sync_took`, and
