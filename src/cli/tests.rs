@@ -41,7 +41,7 @@ fn every_flag_is_an_environment_variable() {
                     "no_checkpoint",
                 ],
                 &["max_age", "topic", "batch", "lossy"],
-                &["to", "back"],
+                &["to", "back", "key_file"],
                 &["keep", "require_spare", "snooze", "from", "without_queue", "add_to"],
                 &["parent", "with_children", "flow_jobs", "events", "batch_queue", "result"],
                 &["annotations", "remove_annotations", "deleted"],

@@ -12,8 +12,9 @@ pub(in crate::cli) const ITEM: &str = "FTQUEUE_ITEM_";
 /// See [`ITEM`].
 pub(in crate::cli) const HEADER: &str = "FTQUEUE_HEADER_";
 /// Variables that the files in `deploy` read, or that `cargo run` sets because `build.rs` does, or that the libraries read.
-const OF_OTHERS: [&str; 4] =
-    ["FTQUEUE_BINARY", "FTQUEUE_IMAGE", "FTQUEUE_MACOS_BINARY", "FTQUEUE_VERSION"];
+/// A rollback needs `FTQUEUE_JOIN`.
+const OF_OTHERS: [&str; 5] =
+    ["FTQUEUE_BINARY", "FTQUEUE_IMAGE", "FTQUEUE_JOIN", "FTQUEUE_MACOS_BINARY", "FTQUEUE_VERSION"];
 /// The similarity, from 0 to 1, at which a name counts as a misspelling of another. clap uses the same for flags.
 const SIMILAR: f64 = 0.7;
 
