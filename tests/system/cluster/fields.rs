@@ -1,6 +1,10 @@
 //! Every field of every request, over its whole range. The fields come from the protos, so new ones are covered too.
 
+use std::sync::OnceLock;
+
 use ftqueue::testing::proto::DESCRIPTORS;
+use ftqueue::testing::proto::FindItemsRequest;
+use ftqueue::testing::proto::queues_client::QueuesClient;
 use protox::prost_reflect::{
     DescriptorPool, DynamicMessage, FieldDescriptor, Kind, MapKey, MessageDescriptor,
     MethodDescriptor, Value,
@@ -13,6 +17,9 @@ use tonic_prost::ProstCodec;
 use tonic_types::StatusExt as _;
 
 use crate::cluster::Cluster;
+
+/// The leases of a cluster count on from its clock.
+static FIRST_LEASE: OnceLock<i64> = OnceLock::new();
 
 /// Seeded bits, by a linear congruential generator.
 struct Random(i64);
@@ -32,8 +39,13 @@ impl Random {
         let most = i64::MAX >> (64 - bits);
         let mut all = vec![-most - 1, -most, -2, -1, 0, 1, 2, 3, 4, 5, most - 1, most];
         all.extend((64 - bits..64).step_by(2).map(|shift| self.next() >> shift));
-        // Some are leases and ids that exist: the lists of earlier calls have ended those up to 129.
-        all.extend((0..6).map(|_| 130 + (self.next() >> 33).rem_euclid(100)));
+        // Some are ids and leases that exist: the lists of earlier calls have ended those up to 129.
+        let existing = Vec::from_iter((0..6).map(|_| 130 + (self.next() >> 33).rem_euclid(100)));
+        let first_lease = FIRST_LEASE.get().filter(|_| bits == 64);
+        all.extend(
+            first_lease.iter().flat_map(|first| existing.iter().map(move |it| **first + it)),
+        );
+        all.extend(existing);
         all
     }
 
@@ -281,6 +293,9 @@ async fn any_value_is_answered_or_refused_with_a_reason() {
     });
     let push = methods.iter().find(|method| method.name() == "Push").unwrap();
     call(&channel, push, usual(&push.input())).await.unwrap();
+    let find = FindItemsRequest { queue: "q".into(), ..Default::default() };
+    let found = QueuesClient::new(channel.clone()).find_items(find).await.unwrap().into_inner();
+    FIRST_LEASE.set(found.next_lease.cast_signed()).unwrap();
     for method in &methods {
         let mut answered = 0;
         // Many at a time: on a busy machine, each round trip waits for a processor.

@@ -134,7 +134,7 @@ async fn a_handler_gets_each_death_and_no_forged_one() {
     assert_eq!(handled, [json!([1, { "n": 1 }]), json!([2, { "n": 2 }])]);
     has(&death(&client, "top", 1).await, "'go' has timed out");
     has(&death(&client, "top", 3).await, "no job has died");
-    assert_eq!(lines.borrow().matches("use on_failure").count(), 1);
+    assert_eq!(lines.borrow().matches("or on_failure").count(), 1);
 
     // Each wait warns once of its follow-up. So the second warning shows that a retry waits again.
     let waits = || lines.borrow().matches("sends its follow-ups only when it is done").count();

@@ -128,10 +128,8 @@ fn refusal(code: Code, reason: &str, message: &str) -> Status {
 
 /// It does nothing while no job is ready, or once the queue has delivered more than 2,150.
 async fn kill_hundred(mut replica: QueuesClient<Channel>) -> Result<bool, Status> {
-    let find = FindItemsRequest { queue: "q".into(), ids_only: true, ..Default::default() };
-    let next_lease = replica.find_items(find).await?.into_inner().next_lease;
     let queue = replica.get_queue(GetQueueRequest { queue: "q".into() }).await?.into_inner().queue;
-    if queue.is_none_or(|it| it.ready == 0) || next_lease > 2_151 {
+    if queue.is_none_or(|it| it.ready == 0) {
         return Ok(false);
     }
     let receive = ReceiveRequest { queues: vec!["q".into()], max_items: 100, ..Default::default() };
@@ -152,7 +150,8 @@ macro_rules! service {
                     self.answers.notified().await;
                 }
                 let answer = replica.$method(request.into_inner()).await;
-                if self.mode == Mode::KillsFirstRetried && stringify!($method) == "change_jobs" && kill_hundred(replica).await? {
+                if self.mode == Mode::KillsFirstRetried && stringify!($method) == "change_jobs" && self.count("killed") == 0 && kill_hundred(replica).await? {
+                    self.calls.lock().unwrap().push("killed");
                     return Err(Status::unavailable("the answer is lost"));
                 }
                 if self.mode == Mode::LosesAll(stringify!($method))

@@ -415,13 +415,13 @@ fn a_job_that_has_begun_can_save_short_steps_on_a_tight_disk() {
     let mut alone = Alone::start();
     alone.call(JobOp::Push { queue: "mail".into(), items: vec![Content::new(1, Vec::new(), b"")] });
     let (queues, extras) = (vec!["mail".into()], ReceiveExtras::default());
-    alone.call(JobOp::Receive { queues, most: 1, lease: None, extras });
-    let mut version = 1;
+    let (received, _) = alone.call(JobOp::Receive { queues, most: 1, lease: None, extras });
+    let JobReply::Received(items) = received else { panic!("{received:?}") };
+    let (lease, mut version) = (items[0].lease, 1);
     let mut is_saved = |free: u64, bytes: usize| {
         alone.tell(Event::Space(Space { size: 1 << 40, free: free << 20, ..Space::default() }));
         let checkpoint = Some(Content::of_body(&vec![7; bytes]));
-        let call =
-            alone.begin(JobOp::Save(Save { lease: 1, version, checkpoint, ..Save::default() }));
+        let call = alone.begin(JobOp::Save(Save { lease, version, checkpoint, ..Save::default() }));
         if matches!(alone.answers.get(&call), Some(Err(Refusal::DisksShort { .. }))) {
             return false;
         }

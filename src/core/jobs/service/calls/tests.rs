@@ -135,7 +135,9 @@ fn sent_for_push(executed: &[Operation], cluster: &Alone) -> Option<Vec<Command>
 
 fn opening(level: Level) -> Option<Vec<Command>> {
     let limit = InternalOp::Limit { memory: service().config.memory };
-    Some(vec![InternalOp::Raise { level }.into(), limit.into(), push().command])
+    let id = (level == Level::HIGHEST).then_some(InternalOp::Identify { id: 1, now: 7 });
+    let internal = [InternalOp::Raise { level }].into_iter().chain(id).chain([limit]);
+    Some(internal.map(Command::from).chain([push().command]).collect())
 }
 
 fn raise(level: Level) -> Operation {
@@ -174,7 +176,8 @@ fn the_previous_rules_hold_until_all_replicas_have_told_a_higher_level() {
         service.state.queues.deliver(ME, &raise(level));
         service.begin_turn(&Alone(told), START);
         assert_eq!(service.follows_previous_release(&Alone(told)), expected, "{level:?} {told:?}");
-        assert!(!service.calls.unsent.has_internal(), "one replica is away");
+        let is_rise = |it: &InternalOp| matches!(it, InternalOp::Raise { .. });
+        assert!(!internal(&mut service).iter().any(is_rise), "one replica is away");
     }
 }
 
