@@ -30,7 +30,8 @@ impl Replica {
             || !view.passive.is_empty() && !view.quorum.voters.has_majority_in(view.active())
             || boundaries.last().is_some_and(|last| last.view >= view.number);
         // A joiner's list need not be that of the first start, so it cannot judge a view that names no voters.
-        let can_judge = new_view.names_voters || !(self.is_joining() || self.has_lost_disk());
+        let is_of_first_start = self.own_disk.first_disks().len() > self.me.id.index();
+        let can_judge = new_view.names_voters || is_of_first_start && !self.is_joining();
         self.counters.impossible_views += u64::from(impossible && can_judge);
         impossible
     }
