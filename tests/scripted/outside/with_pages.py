@@ -13,6 +13,8 @@ from dev_cluster import DevCluster
 
 ROOT = Path(__file__).resolve().parents[3]
 DOCUMENTED = ["127.0.0.1:7001", "127.0.0.1:7002", "127.0.0.1:7003"]
+# Leases count from the clock, so the pages show this one for any.
+LEASE = "1842767230773249"
 # A marker, and the block after it.
 EXAMPLE = re.compile(r"^<!-- run(?:: \w+)? -->\n```(\w+)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 
@@ -46,12 +48,15 @@ def console(checks: Checks, cluster: DevCluster, text: str, programs: Path) -> N
         "PATH": f"{programs}:{os.environ['PATH']}",
         "FTQUEUE_ENDPOINTS": ",".join(cluster.endpoints),
     }
+    lease = LEASE
     for example in text.removeprefix("$ ").split("\n$ "):
-        command, _, expected = example.partition("\n")
+        command, _, expected = example.replace(LEASE, lease).partition("\n")
         ran = subprocess.run(
             ["sh", "-c", real(cluster, command)], capture_output=True, text=True, timeout=30, env=environment, check=False
         )
         seen = documented(cluster, ran.stdout + ran.stderr).strip()
+        if LEASE in example and (given := re.search(r'"lease": ?"(\d+)"', seen)):
+            expected, lease = expected.replace(lease, given[1]), given[1]
         # "…" stands for output that the page leaves out.
         pattern = ".*".join(re.escape(part) for part in expected.strip().split("…"))
         checks.true(command, ran.returncode == 0 and re.fullmatch(pattern, seen, re.DOTALL) is not None, seen)
