@@ -115,9 +115,9 @@ async fn a_restore_compares_the_backups_and_counts_no_attempt_that_ran() {
     until_status(&new, "the cause", |all| (0..3).all(|id| all[id]["reason"] == "OTHER_BACKUP"));
     assert!(verdict(&new).contains("restored from different backups"), "{}", verdict(&new));
 
-    for id in 0..2 {
-        new.replicas[id].stop().await;
-        fs::remove_dir_all(&new.replicas[id].data).unwrap();
+    for replica in &mut new.replicas[..2] {
+        replica.stop().await;
+        fs::remove_dir_all(&replica.data).unwrap();
     }
     (0..2).for_each(|id| restore(&tuesday, &mut new, id));
     assert!(new.all_serve().await);
