@@ -176,8 +176,11 @@ fn the_previous_rules_hold_until_all_replicas_have_told_a_higher_level() {
         service.state.queues.deliver(ME, &raise(level));
         service.begin_turn(&Alone(told), START);
         assert_eq!(service.follows_previous_release(&Alone(told)), expected, "{level:?} {told:?}");
-        let is_rise = |it: &InternalOp| matches!(it, InternalOp::Raise { .. });
-        assert!(!internal(&mut service).iter().any(is_rise), "one replica is away");
+        // An upgraded cluster gets its id.
+        if level == Level::HIGHEST {
+            assert_eq!(internal(&mut service), [InternalOp::Identify { id: 1, now: 7 }]);
+        }
+        assert!(!service.calls.unsent.has_internal(), "one replica is away");
     }
 }
 
