@@ -29,7 +29,7 @@ class Released(Cluster):
         (self.folder / "certs/cluster.key").write_text(bytes(range(32)).hex())
 
     def start(self, replica, *flags):
-        shutil.copytree(self._source / f"r{replica}", self.folder / f"replica-{replica}")
+        shutil.copytree(self._source / f"r{replica}", self.folder / f"replica-{replica}", dirs_exist_ok=True)
         super().start(replica, "--cluster-name", "released", *flags)
 
 

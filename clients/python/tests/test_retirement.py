@@ -106,12 +106,19 @@ def test_an_outage_past_the_limit_of_retired_children_restarts_no_healthy_job(si
     assert (site.noted("neighbour"), site.noted("done")) == ([1, 1], [1, 1])
 
 
+def last_lease(site):
+    """Leases count from the clock."""
+    site.client.push("probe", [b""])
+    return site.client.receive("probe")[0].lease
+
+
 def test_past_that_limit_the_attempts_of_one_job_take_one_slot(site):
+    before = last_lease(site)
     site.client.set_queue("default", max_attempts=20, max_retry_delay=1)
     site.send("neighbour")
     stuck = site.send("wait")
     with site.worker("--max-retired", "0"):
-        until(lambda: site.client.get_item("default", id=stuck).lease > 4)
+        until(lambda: site.client.get_item("default", id=stuck).lease > before + 4)
         assert len(site.noted("bad")) == 1
 
 
@@ -242,6 +249,7 @@ def test_jobs_run_while_a_replacement_loads(site, flags, leak, jobs):
 
 
 def test_a_worker_without_a_child_takes_no_job(site):
+    before = last_lease(site)
     site.send("pid", file="first")
     site.send("pid", 4)
     with site.worker("--recycle-jobs=1", "--concurrency=1"):
@@ -250,7 +258,7 @@ def test_a_worker_without_a_child_takes_no_job(site):
         site.touch("hang")
         site.touch("first")
         until(lambda: len(site.noted("pid")) == 3 and len(site.noted("hanging")) == 2)
-        assert [item.lease for item in site.client.receive("default", max_items=2)] == [4, 5]
+        assert [item.lease - before for item in site.client.receive("default", max_items=2)] == [4, 5]
 
 
 def test_the_worker_follows_the_code_on_disk(site):
