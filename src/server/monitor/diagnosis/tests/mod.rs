@@ -323,7 +323,7 @@ fn only_voters_count_whatever_their_ids_are() {
         );
         assert!(verdict(&answers[3..]).starts_with("Replica 7 does not serve. The reason: "));
         let apart = [answers[3].clone(), answers[3].clone()];
-        assert!(verdict(&apart).starts_with("Only replicas answer that wait"));
+        assert!(verdict(&apart).starts_with("The replicas that answer belong to no cluster"));
         assert!(verdict(&apart).contains("count from 0 without a gap"));
     }
 }
