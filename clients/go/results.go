@@ -13,9 +13,9 @@ import (
 const longestWait = 20 * time.Second
 
 // ErrNoResult means that there is neither the job nor its result. One was removed, the job's worker kept no result,
-// or the job has a new id because it was moved or retried as a dead letter.
+// or the job has a new id because it was moved.
 var ErrNoResult = errors.New("ftqueue: there is neither the job nor its result. " +
-	"A retried dead letter has a new id: ask by key, or follow it with `ftqueue events QUEUE --id ID`")
+	"A job that was moved has a new id: ask by key, or follow it with `ftqueue events QUEUE --id ID`")
 
 // JobFailedError means that the job is dead. Item.LastError says why.
 type JobFailedError struct{ Item api.Item }

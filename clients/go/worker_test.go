@@ -166,7 +166,7 @@ func TestRetryFlowMovesADeadLetterBack(t *testing.T) {
 		s.equal(must(s.client.RetryFlow(s.ctx, job)), ftqueue.FlowChange{Jobs: 1})
 		s.equal(s.settings().Ready, uint64(i+1))
 	}
-	s.is(failure(s.client.RetryFlow(s.ctx, task.ByID(id))), ftqueue.ErrNotFound)
+	s.equal(must(s.client.RetryFlow(s.ctx, task.ByID(id))), ftqueue.FlowChange{})
 }
 
 func TestARetryRightAfterACancelStopsTheEarlierAttempt(t *testing.T) {

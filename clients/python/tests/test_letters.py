@@ -61,8 +61,7 @@ def test_a_task_retries_its_dead_letter(client):
     assert [item.task for item in client.list_items("default")] == ["mail"]
     assert sms.retry(second) == 1
     assert [item.task for item in client.list_items("default")] == ["mail", "sms"]
-    with pytest.raises(ftqueue.NotFound):
-        sms.retry(second)
+    assert sms.retry(second) == 0
 
 
 @pytest.mark.parametrize("dead_queue", ["", "failed"])

@@ -66,9 +66,7 @@ def test_a_dead_letter_is_a_failed_job_until_it_is_retried(cluster, client):
     moved = client.move_items_by_id("failed", ftqueue.Filter(source="default", cause="failed"))
     assert moved == Moved(moved=1, stayed=0)
     cluster.run(app)
-    assert price.result(id, key="k") == 2
-    with pytest.raises(ftqueue.NoResult, match=f"has a new id: ask by key, .* events default --id {id}`"):
-        price.result(id)
+    assert (price.result(id, key="k"), price.result(id)) == (2, 2)
 
 
 @pytest.mark.parametrize("queue", ["orders", "failed"])

@@ -225,7 +225,7 @@ test("a task retries its dead letter", async () => {
   const tasks = async () => (await app.client.call("ListItems", { queue })).items.map((item) => item.task);
   assert.deepEqual([await tasks(), await mail.retry(SEVEN), await tasks()], [[], 1, ["mail"]]);
   assert.deepEqual([await sms.retry(second), await tasks()], [1, ["mail", "sms"]]);
-  await assert.rejects(sms.retry(second), { code: "NOT_FOUND" });
+  assert.equal(await sms.retry(second), 0);
 });
 
 for (const hasLetters of [false, true]) {

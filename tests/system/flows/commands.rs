@@ -51,7 +51,7 @@ async fn peek_events_and_move_explain_a_flow() {
     has(&run(&cluster, &words("events top --kind saved")).1, "waits for its children");
     has(
         &run(&cluster, &words("retry top 1 --with-children")).2,
-        "leaves out 1 removed descendant: a job that was removed cannot be retried; send the flow",
+        "leaves out 1 removed descendant: a job that was removed cannot be retried; if its join",
     );
 }
 

@@ -51,7 +51,10 @@ async fn a_plain_retry_runs_no_cancelled_or_expired_charge() {
     quietly(&cluster, &["cancel pay 2 3 4", "send pay expired --ttl 1ms"]);
     until("it expires", || bodies(&cluster, "pay --cause expired") == json!(["expired"]));
 
-    let left_out = ["3 cancelled jobs: to retry those, use --cause cancelled", "1 expired job"];
+    let left_out = [
+        "3 cancelled jobs: to retry those, filter by that cause (--cause cancelled)",
+        "1 expired job",
+    ];
     assert_eq!(tells(&cluster, "retry pay", 0, &left_out), "retried 1 job of pay\n");
     for line in ["pay --state dead", "pay --error cancelled", "pay --now --yes", "pay --resume"] {
         assert_eq!(record(&cluster, &format!("retry {line}"))["retried"], 0, "{line}");
@@ -103,7 +106,7 @@ async fn each_retry_gives_a_script_the_reason_once() {
         let [left] = &result["left_dead"].as_array().unwrap()[..] else { panic!("{result}") };
         let seen = json!([result["skipped"], left["count"], left["reason"]]);
         assert_eq!(seen, json!([1, 1, "undoes_not_set"]), "{line}");
-        has(left["message"].as_str().unwrap(), &["--from-start"]);
+        has(left["message"].as_str().unwrap(), &["from the start"]);
     }
     tells(&cluster, "retry q --from-start", 2, &["without their saved steps", "--yes"]);
     tells(&cluster, "retry q --from-start --resume", 2, &[]);

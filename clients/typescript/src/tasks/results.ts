@@ -8,7 +8,7 @@ import { MAX_BYTES, TOO_LARGE } from "./items.js";
 import { bytes, readObject, write } from "./json.js";
 import { unwrap, wrap } from "./values.js";
 
-const NEW_ID = "A retried dead letter has a new id: ask by key, or follow it with `ftqueue events QUEUE --id ID`";
+const NEW_ID = "A job that was moved has a new id: ask by key, or follow it with `ftqueue events QUEUE --id ID`";
 // Of one call, in milliseconds. Proxies end calls that are silent for much longer.
 const LONGEST_WAIT = 20_000;
 

@@ -26,7 +26,7 @@ Each job returns with its whole flow, in all queues, and gets the full number of
 workers have stopped, its failure handlers have ended, and no other job with its key runs. One that dies again while this runs stays dead.
 
 A job resumes after its saved steps. Once its failure handler has begun, its task's `undoes` decides: see `ftqueue set`. If that is not \
-set, or a handler has failed, the flow stays dead until you choose --resume or --from-start. A job also stays dead if a later one with \
+set, the flow stays dead until you choose --resume or --from-start. Before a new start, retry or cancel a handler that has failed. A job also stays dead if a later one with \
 its key has run. The command then says why, and exits with 1.
 
 With --now, jobs that wait for their retry or their due time become ready too, and so do flows that sleep. Without ids or a filter, it asks \

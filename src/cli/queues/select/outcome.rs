@@ -10,6 +10,7 @@ use crate::cli::queues::common::caller::Caller;
 use crate::cli::queues::common::output::{jobs, named};
 use crate::model::text::shown;
 use crate::net::proto::change_jobs_request::Change;
+use crate::net::proto::left_dead::Reason;
 use crate::net::proto::left_out::Why;
 use crate::net::proto::{ChangeJobsRequest, ChangeJobsResponse, LeftDead, RetryMode};
 
@@ -80,11 +81,15 @@ pub(super) fn report(
         record["left_dead"] = left_dead.iter().map(record_of).collect();
     }
     caller.done(text, &record)?;
-    response.left_out.iter().for_each(|it| caller.hint(&shown(&it.message).to_string()));
+    for left in &response.left_out {
+        caller.hint(&with_flags(&left.message, flags_for(left.why())));
+    }
     let stay = |count| counted(count, "job stays dead", "jobs stay dead");
-    for LeftDead { count, message, .. } in left_dead {
+    for left @ LeftDead { count, message, .. } in left_dead {
         let example = if *count > 1 { ", for example" } else { "" };
-        caller.hint(&format!("{}{example}: {}", stay((*count).into()), shown(message)));
+        let has_choice = matches!(left.reason(), Reason::UndoesNotSet | Reason::NotUndone);
+        let message = with_flags(message, has_choice.then_some("--resume, --from-start"));
+        caller.hint(&format!("{}{example}: {message}", stay((*count).into())));
     }
     // While an upgrade is held, the server gives no reason, and has only this one.
     if *skipped > 0 && left_dead.is_empty() {
@@ -96,6 +101,23 @@ pub(super) fn report(
     // Only a dry run has a token to start from. It has done all that it was asked to.
     let is_refused = unreached > 0 || *skipped > 0 && response.start_token.is_empty();
     Ok(if is_refused { Exit::Refused } else { Exit::Ok })
+}
+
+/// The flags for the cures that the server names.
+fn flags_for(why: Why) -> Option<&'static str> {
+    Some(match why {
+        Why::Cancelled => "--cause cancelled",
+        Why::Expired => "--cause expired",
+        Why::ErrorNotKept => "--error 'not kept'",
+        Why::Handler => "--task",
+        Why::NoSource => "--to",
+        Why::Removed => "--from-start",
+        _ => return None,
+    })
+}
+
+fn with_flags(message: &str, flags: Option<&str>) -> String {
+    format!("{}{}", shown(message), flags.map(|it| format!(" ({it})")).unwrap_or_default())
 }
 
 fn record_of(left: &LeftDead) -> Value {

@@ -196,6 +196,14 @@ impl Item {
         }
     }
 
+    /// The id with which it came to its queue. A dead letter returns with another one.
+    #[cfg(feature = "server")]
+    pub(crate) fn first_id(&self) -> u64 {
+        let is_letter = self.past.as_ref().is_some_and(|it| it.source.is_some());
+        let life = self.flow.as_ref().and_then(|it| it.life.as_ref()).filter(|_| !is_letter);
+        life.map(|it| it.first_id).filter(|id| *id > 0).unwrap_or(self.id)
+    }
+
     /// Whether it is a dead letter whose saved steps may have been undone, and `to` is not its source. Only a move back asks
     /// whether it can resume, and any other move forgets that it has died.
     #[cfg(feature = "server")]

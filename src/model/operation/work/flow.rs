@@ -230,7 +230,10 @@ impl Saved {
     /// Whether more of its children are live than its last save allows, or it waits for a signal.
     pub fn must_wait(&self) -> bool {
         self.wait.zip(self.children).is_some_and(|(most, children)| children.live > most)
-            || self.mailbox.as_ref().is_some_and(|it| it.open_wait().is_some())
+            || self
+                .mailbox
+                .as_ref()
+                .is_some_and(|it| it.open_wait().is_some_and(|it| !it.is_roused))
     }
 
     /// Forgets what its queue must not trust.

@@ -52,6 +52,8 @@ pub struct SignalWait {
     pub end: Option<u64>,
     /// Whether that came before a signal.
     pub has_timed_out: bool,
+    /// Whether a signal with another name has come. The job then runs once, because a deploy can have added that name to its wait.
+    pub is_roused: bool,
 }
 
 /// What a save asks to wait for.
@@ -72,6 +74,12 @@ impl Mailbox {
     pub fn open_wait(&self) -> Option<&SignalWait> {
         let is_signalled = |wait: &SignalWait| self.signals.iter().any(|it| wait.takes(it));
         self.wait.as_ref().filter(|wait| !wait.has_timed_out && !is_signalled(wait))
+    }
+
+    /// A signal has come that ends no wait. No signal ends a sleep, in any code.
+    pub(crate) fn rouse(&mut self) {
+        let is_open = self.open_wait().is_some_and(|wait| !wait.name.is_empty());
+        self.wait.iter_mut().for_each(|wait| wait.is_roused |= is_open);
     }
 
     /// Whether one more signal fits. The one that the job waits for can exceed the limits, or others could shut it out.
@@ -99,7 +107,7 @@ impl Mailbox {
         write_maybe(self.wait.as_ref(), writer, |wait, writer| {
             text(&wait.name, writer);
             write_maybe(wait.end, writer, |end, writer| writer.varint(end));
-            write_flags([wait.has_timed_out, !wait.other_names.is_empty()], writer);
+            write_flags([wait.has_timed_out, !wait.other_names.is_empty(), wait.is_roused], writer);
             write_names(&wait.other_names, writer);
         });
     }
@@ -109,8 +117,9 @@ impl Mailbox {
         let signals = (0..count).map(|_| Signal::decode(reader)).collect::<Result<_, _>>()?;
         let wait = maybe(reader, |reader| {
             let (name, end) = (read_text(reader, MAX_NAME)?, maybe(reader, Reader::varint)?);
-            let [has_timed_out, has_names] = flags(reader)?;
-            Ok(SignalWait { name, other_names: names(has_names, reader)?, end, has_timed_out })
+            let [has_timed_out, has_names, is_roused] = flags(reader)?;
+            let other_names = names(has_names, reader)?;
+            Ok(SignalWait { name, other_names, end, has_timed_out, is_roused })
         })?;
         Ok(Self { last, signals, wait })
     }
@@ -156,7 +165,7 @@ impl WaitFor {
             None => (self.timeout.map(|timeout| self.time + timeout), false),
         };
         let (name, other_names) = (self.name.clone(), self.other_names.clone());
-        SignalWait { name, other_names, end, has_timed_out }
+        SignalWait { name, other_names, end, has_timed_out, is_roused: false }
     }
 
     pub(super) fn encode(&self, writer: &mut Writer<'_>) {

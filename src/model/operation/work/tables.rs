@@ -169,4 +169,11 @@ impl ItemOptions {
     pub fn expiry(&self, push_time: u64) -> Option<u64> {
         Some(self.due(push_time).unwrap_or(push_time).saturating_add(self.ttl?))
     }
+
+    /// The same for a version whose first one was pushed at `first_push`. One that is overdue at its push still gets its whole time.
+    pub fn expiry_after(&self, first_push: u64, push_time: u64) -> Option<u64> {
+        let due = self.due_after(first_push, push_time).unwrap_or(push_time);
+        let earliest = self.due(push_time).unwrap_or(push_time).min(push_time);
+        Some(due.max(earliest).saturating_add(self.ttl?))
+    }
 }

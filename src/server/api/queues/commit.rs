@@ -5,6 +5,7 @@ use std::time::Instant;
 
 use serde::de::IgnoredAny;
 use serde_json::json;
+use prost::Message;
 use tonic::{Request, Status};
 use tonic_types::StatusExt;
 
@@ -13,7 +14,7 @@ use super::request::seconds;
 use super::{Check, QueuesService, bodies, kept};
 use crate::core::jobs::queue::{Lookup, Queues};
 use crate::model::operation::work::limits::{
-    MAX_BODY, MAX_IDS, MAX_ITEMS, MAX_KEEP, MAX_NAMES, MAX_SAVED,
+    MAX_BODY, MAX_IDS, MAX_ITEMS, MAX_KEEP, MAX_NAMES, MAX_PUSH, MAX_SAVED,
 };
 use crate::model::operation::work::{Copies, Item, JobOp, LABEL, SettingChanges, TextChanges};
 use crate::model::operation::{Name, Rejection};
@@ -203,20 +204,32 @@ impl Check {
         results: &[NewResult],
         pushes: &[Batch],
     ) -> Kept {
-        let mut all = Kept::new();
+        let (mut all, mut copies) = (Kept::new(), Vec::new());
         for result in results {
             if let (Some(Some(job)), Some(keep)) =
                 (jobs.get(&result.lease), result.keep.and_then(kept_for))
             {
                 let queue = kept::queue_of(&job.queue.to_string());
                 let (batch, longest) = all.entry(queue.clone()).or_default();
+                let (items, copy) = kept::items(job, result);
+                batch.items.extend(items);
+                copies.extend(copy.map(|it| (queue.clone(), it)));
                 (batch.queue, *longest) = (queue, keep.max(*longest));
-                batch.items.append(&mut kept::items(job, result));
             }
         }
         let batches = pushes.iter().chain(all.values().map(|(batch, _)| batch));
         let (count, items) =
-            (batches.clone().count(), batches.map(|it| it.items.len()).sum::<usize>());
+            (batches.clone().count(), batches.clone().map(|it| it.items.len()).sum::<usize>());
+        // Workers count no copies, so those must not make a commit too large.
+        let bytes = || {
+            let of_results = results.iter().map(Message::encoded_len);
+            batches.map(Message::encoded_len).chain(of_results).sum::<usize>()
+        };
+        if !copies.is_empty() && items + copies.len() <= MAX_ITEMS && bytes() <= MAX_PUSH / 3 {
+            for (queue, copy) in copies {
+                all.entry(queue).or_default().0.items.push(copy);
+            }
+        }
         if !all.is_empty() && (count > MAX_NAMES || items > MAX_ITEMS) {
             let allowed = format!(
                 "makes {items} items in {count} batches with the pushes, but there may be up to {MAX_ITEMS} in {MAX_NAMES}: a kept result is one item, or two if its job has a key"

@@ -32,8 +32,9 @@ pub(super) fn key_of_link(key: &str) -> String {
     shortened(&format!("key/{key}")).to_string()
 }
 
-/// The result of a job, and the link if it has a key.
-pub(super) fn items(job: &Item, result: &NewResult) -> Vec<NewItem> {
+/// The result of a job under the id that its sender knows, and the link if it has a key. If it has returned as a dead letter,
+/// there is also a copy for its present id.
+pub(super) fn items(job: &Item, result: &NewResult) -> (Vec<NewItem>, Option<NewItem>) {
     // Ready items would look like a backlog.
     let delay = Some(duration(Duration::from_millis(MAX_AHEAD)));
     let kept = NewItem { delay, max_age: result.keep, ..NewItem::default() };
@@ -47,12 +48,15 @@ pub(super) fn items(job: &Item, result: &NewResult) -> Vec<NewItem> {
     let link = options.key.map(|key| NewItem {
         key: key_of_link(&key),
         key_scope: options.key_scope.as_deref().unwrap_or_default().to_owned(),
-        text: job.id.to_string(),
+        text: job.first_id().to_string(),
         replace: true,
         ..kept.clone()
     });
-    let value = NewItem { key: key_of_result(job.id), text: result.json.clone(), headers, ..kept };
-    [value].into_iter().chain(link).collect()
+    let key = key_of_result(job.first_id());
+    let value = NewItem { key, text: result.json.clone(), headers, ..kept };
+    let copy =
+        (job.id != job.first_id()).then(|| NewItem { key: key_of_result(job.id), ..value.clone() });
+    ([value].into_iter().chain(link).collect(), copy)
 }
 
 /// The task that has returned a result.

@@ -1,4 +1,4 @@
-//! Why a retry has left jobs dead, in the words that all clients print.
+//! Why a retry has left jobs dead, in the words that all clients print. So they name no flag of a command.
 
 use std::collections::BTreeMap;
 
@@ -31,7 +31,7 @@ impl Tally {
 }
 
 fn explained(
-    LeftDead { obstacle, culprit: (queue, id, task), .. }: &LeftDead,
+    LeftDead { obstacle, culprit: (queue, id, task), has_lost_child, .. }: &LeftDead,
     viewer: &Viewer,
 ) -> (Reason, String) {
     let (job, name, task) = match viewer.has(Right::Any, queue) {
@@ -44,7 +44,12 @@ fn explained(
             ("a job of its flow in another queue".to_owned(), "QUEUE".to_owned(), "TASK".to_owned())
         }
     };
-    let choose = "retry with --resume to keep its saved steps, or with --from-start to repeat them";
+    let choose = match has_lost_child {
+        true => {
+            "a child was removed, so its join fails again unless that allows failures: retry it from the start, which repeats all its steps and children"
+        }
+        false => "resume it to keep its saved steps, or retry it from the start to repeat them",
+    };
     match obstacle {
         Obstacle::FlowEnded => (
             Reason::FlowEnded,
@@ -69,14 +74,21 @@ fn explained(
             Reason::UndoesNotSet,
             format!(
                 "the failure handler of {job} has begun, or that job went on after a step's error, and may have undone its saved steps: say if it does, by the task's option `undoes` \
-                 or by `ftqueue set {name} --undoes {task}=true` (or false), as it was when the handler ran; or {choose}"
+                 or by `ftqueue set {name} --undoes {task}=true` (or false), as it was when the handler ran. Or choose for this retry: {choose}"
+            ),
+        ),
+        Obstacle::UndoFailed => (
+            Reason::NotUndone,
+            format!(
+                "the work of {job} was not wholly undone, because a failure handler in its flow has failed: retry that handler first, \
+                 or cancel it if you have undone the work yourself; or resume the job to keep its saved steps"
             ),
         ),
         Obstacle::NotUndone => (
             Reason::NotUndone,
             format!(
-                "the work of {job} was not wholly undone, because a failure handler has failed, a child was cancelled or removed, or it went on after a step's error: \
-                 retry that handler first; or {choose}"
+                "the work of {job} was not wholly undone, because a child or a failure handler was cancelled or removed, or it went on after a step's error. \
+                 Check what is left of it, and choose: {choose}"
             ),
         ),
         Obstacle::Gone => (

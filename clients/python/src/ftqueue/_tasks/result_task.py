@@ -68,7 +68,7 @@ class ResultTask(TypedTask[P, R], Generic[P, R]):
             message = f"{self.name} has neither a job nor a result for {which} in queue {self.queue!r}"
             if id and not key and not found.id:
                 events = f"ftqueue events {shlex.quote(self.queue)} --id {id}"
-                message += f". A retried dead letter has a new id: ask by key, or follow it with `{events}`"
+                message += f". A job that was moved has a new id: ask by key, or follow it with `{events}`"
             raise results.NoResult(message)
         try:
             fields = json.loads(found.result.json)

@@ -1,4 +1,4 @@
-//! The dead items of a queue, by id and by the tick at which they died. Also its dead letters, by where they died.
+//! The dead items of a queue, by id and by the tick at which they died. Also its dead letters and those that have returned, by their former ids.
 
 use crate::core::jobs::packed::Table;
 use crate::model::operation::work::limits::MAX_TOUCHED;
@@ -25,15 +25,15 @@ struct Rare {
     /// Those that are about to be removed, and those whose retries wait. The tables above have neither.
     leaving: Table<u64>,
     returning: Table<u64>,
-    /// The dead letters, by the ids with which they died.
-    letters: Table<(u64, u64)>,
+    /// The dead letters and the jobs that were some, by their former ids.
+    former: Table<(u64, u64)>,
 }
 
 impl Rare {
     fn is_empty(&self) -> bool {
         [&self.waiting, &self.leaving, &self.returning].into_iter().all(Table::is_empty)
             && self.stopping.is_empty()
-            && self.letters.is_empty()
+            && self.former.is_empty()
             && self.running == 0
     }
 }
@@ -135,16 +135,16 @@ impl Dead {
         }
     }
 
-    /// A dead letter comes or goes.
-    pub(super) fn shift_letter(&mut self, died_as: u64, id: u64, is_here: [bool; 2]) {
-        let letters = &mut self.rare.get_or_insert_default().letters;
-        letters.shift(&is_here.map(|it| it.then_some((died_as, id))), &());
+    /// A job with a former id comes or goes.
+    pub(super) fn shift_former(&mut self, former: u64, id: u64, is_here: [bool; 2]) {
+        let table = &mut self.rare.get_or_insert_default().former;
+        table.shift(&is_here.map(|it| it.then_some((former, id))), &());
         self.rare.take_if(|it| it.is_empty());
     }
 
-    /// The ids of the dead letters that died with this id, in any queue.
-    pub(in crate::core::jobs::queue) fn letters(&self, died_as: u64) -> impl Iterator<Item = u64> {
-        self.rare.iter().flat_map(move |it| it.letters.under(&died_as)).map(|(id, ())| id)
+    /// The present ids of the jobs that had this one, in any queue.
+    pub(in crate::core::jobs::queue) fn formerly(&self, id: u64) -> impl Iterator<Item = u64> {
+        self.rare.iter().flat_map(move |it| it.former.under(&id)).map(|(id, ())| id)
     }
 
     /// The tick and the id of the item that died first, among those that stay.

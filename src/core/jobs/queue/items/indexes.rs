@@ -139,8 +139,10 @@ impl Indexes {
             Some((ItemState::Dead { since, .. }, _)) => self.dead.remove(since, id),
             _ => {}
         }
-        if let Some(source) = record.source().filter(|_| before.is_some() != after.is_some()) {
-            self.dead.shift_letter(source.id, id, positions.map(|it| it.is_some()));
+        if before.is_some() != after.is_some() {
+            for former in record.former_ids() {
+                self.dead.shift_former(former, id, positions.map(|it| it.is_some()));
+            }
         }
         if record.has_options() {
             self.of_options.get_or_insert_default().shift(id, record, positions);

@@ -225,6 +225,18 @@ impl ItemRecord {
         self.details.get_or_insert_default().flow.get_or_insert_default()
     }
 
+    /// Completes a record from its bytes. Those have no expiry, because that follows from the content and the flow.
+    pub(in crate::core::jobs::queue) fn restore_flow(&mut self, flow: Flow) {
+        let details = self.details.get_or_insert_default();
+        let first_push = flow.life.as_ref().and_then(|it| it.first_push);
+        if let Some((first_push, _)) = first_push.zip(details.expires) {
+            let content = self.value.content();
+            details.expires =
+                content.numeric_options().expiry_after(first_push, content.push_time());
+        }
+        details.flow = Some(Box::new(flow));
+    }
+
     pub(in crate::core::jobs::queue) fn parent(&self) -> Option<Link> {
         self.flow()?.parent
     }

@@ -79,8 +79,10 @@ impl StoredQueue {
     fn sleeper(&self, key: &Key) -> Option<u64> {
         self.flows()?;
         self.keys()?.last_in(key, Hold::Runs, &[KeyRole::Turn]).filter(|id| {
-            let record = self.record(*id).filter(|it| it.state == ItemState::Waiting);
-            record.is_some_and(|it| it.mailbox().and_then(Mailbox::open_wait).is_some())
+            self.record(*id).filter(|it| !it.is_dead()).is_some_and(|it| {
+                let wait = it.mailbox().and_then(Mailbox::open_wait);
+                wait.is_some_and(|wait| wait.is_roused || it.state == ItemState::Waiting)
+            })
         })
     }
 

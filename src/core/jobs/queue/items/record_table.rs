@@ -381,7 +381,7 @@ impl<'a> Row<'a> {
             record.set_past(past);
         }
         if let Some(flow) = self.flow {
-            *record.flow_mut() = flow;
+            record.restore_flow(flow);
         }
         record
     }

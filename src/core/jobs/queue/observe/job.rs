@@ -21,7 +21,8 @@ impl Queues {
     /// a plain retry would take.
     pub(crate) fn named_jobs(&self, name: &Name, by: &By, to_cancel: bool) -> Vec<Named> {
         let Some((id, queue)) = self.id_of(name).zip(self.named(name)) else { return Vec::new() };
-        let live = if let By::Id(job) = by { vec![*job] } else { queue.live_by(by) };
+        let live =
+            if let By::Id(job) = by { vec![queue.present_id(*job)] } else { queue.live_by(by) };
         let lives = |job: &u64| queue.state_of(*job).is_some_and(|(state, _)| state != State::Dead);
         let live = live.into_iter().filter(lives).map(|job| Link { queue: id, id: job });
         let mut dead = self.dead_jobs(id, by);
@@ -41,6 +42,12 @@ impl Queues {
             Some(Named { link, item: self.queues.get(&link.queue)?.item(link.id, self.clock)? })
         };
         all.into_iter().filter_map(named).collect()
+    }
+
+    /// The job of a queue that has this id, or was sent with it.
+    pub(crate) fn job_by_id(&self, name: &Name, id: u64) -> Option<Item> {
+        let queue = self.named(name)?;
+        queue.item(queue.present_id(id), self.clock)
     }
 
     /// The dead letter in a queue that died in `source` with this id.

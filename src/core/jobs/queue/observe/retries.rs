@@ -37,6 +37,8 @@ pub struct LeftDead {
     pub obstacle: Obstacle,
     /// The queue, the id and the task of the job in its flow that has this obstacle.
     pub culprit: (Name, u64, String),
+    /// Whether a child of that job was removed. No resume brings it back.
+    pub has_lost_child: bool,
 }
 
 /// What must be ordered for a retry.
@@ -176,7 +178,8 @@ impl Queues {
         let queue = self.queues.get(&job.queue)?;
         let value = queue.work()?.records.value(job.id)?;
         let task = String::from_utf8_lossy(queue.ready().tasks.name_of(job.id, &value)).into();
-        Some(LeftDead { id, obstacle, culprit: (queue.name.clone(), job.id, task) })
+        let has_lost_child = queue.record(job.id)?.children().is_some_and(|it| it.removed > 0);
+        Some(LeftDead { id, obstacle, culprit: (queue.name.clone(), job.id, task), has_lost_child })
     }
 }
 
@@ -227,6 +230,10 @@ impl Planner<'_> {
         let (mut next, end) = (vec![(root, Way::ByTask)], self.steps + MOST_STEPS);
         while let Some((job, inherited)) = next.pop() {
             let way = self.way_of(job, inherited);
+            // The verdict on such a job can look at its descendants.
+            let flawed = queues.record_of(job).filter(|it| it.life().flaws > 0);
+            let dead = flawed.and_then(|it| it.children()).map_or(0, |it| it.dead);
+            self.steps += usize::try_from(dead).unwrap_or(usize::MAX).min(MAX_TOUCHED);
             let start = queues.check_return(job).and_then(|()| queues.start_of(job, way));
             if start.map_err(|it| (it, job))? == Start::Resume {
                 let children = queues.children_after(job, Link::FIRST);

@@ -12,12 +12,14 @@ use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::details::Details;
 use crate::core::jobs::queue::items::groups::Groups;
 use crate::core::jobs::queue::items::item_record::{ItemRecord, ItemState};
+use crate::core::jobs::queue::items::life::news::News;
 use crate::core::jobs::queue::items::ready_list::NO_PLACE;
 use crate::core::jobs::queue::items::tasks::TaskName;
 use crate::core::jobs::queue::items::value::Value;
 use crate::core::jobs::queue::size::Size;
 use crate::core::jobs::queue::state::Queues;
-use crate::model::operation::work::{Home, JobReply, Link, Past, State, StateSet, Way};
+use crate::model::operation::work::job_event::EventKind;
+use crate::model::operation::work::{Handled, Home, JobReply, Link, Past, State, StateSet, Way};
 use crate::model::operation::{Name, QueueId, Rejection};
 use crate::model::types::Level;
 
@@ -207,8 +209,12 @@ impl Queues {
             leaving.iter().filter(|(_, it)| !is_outdated(it)).filter_map(|(item, record)| {
                 let mut moving = Moving::of(queue, *item, record, past())?;
                 self.vouch_for(&mut moving, record, [id, to], is_trusted);
-                if let Some(Ok(start)) = verdicts.get(item) {
-                    moving.arriving.return_as(record.first_id(*item), *start, way);
+                match verdicts.get(item) {
+                    Some(Ok(start)) => {
+                        moving.arriving.return_as(record.first_id(*item), *start, way)
+                    }
+                    // That id is one of another queue.
+                    _ => moving.arriving.change_life(|life| life.first_id = 0),
                 }
                 if let Some((died_as, true)) = returns(record) {
                     let until = self.queues.get(&to)?.next_look(self.clock);
@@ -226,17 +232,60 @@ impl Queues {
                 }
                 Some(moving)
             });
-        let moving: Vec<_> = moving.collect();
+        let mut moving: Vec<_> = moving.collect();
+        let (handlers, mut dead): (Vec<_>, Vec<_>) = items
+            .iter()
+            .filter(|_| is_trusted && !self.is_frozen())
+            .filter_map(|it| Some((*it, self.unhandled_job(*it, [id, to], move_time)?)))
+            .unzip();
+        // As for a dead letter, an error's text needs a lease of the new queue.
+        (self.last_lease + 1..).zip(&mut dead).for_each(|(lease, it)| it.arriving.lease = lease);
+        moving.extend(dead);
         let count = moving.len();
         self.steps += (items.len() - count) as u64;
         if count > 0 {
             let handled =
                 Vec::from_iter(moving.iter().filter_map(|it| Some(it.arriving.failure()?.id)));
             self.transfer([id, to], moving)?;
+            if !handlers.is_empty() {
+                self.last_lease += handlers.len() as u64;
+                self.remove_items(id, &handlers, EventKind::Removed);
+            }
             handled.into_iter().for_each(|job| self.advance(Link { queue: to, id: job }));
             revived.into_iter().for_each(|died_as| self.outdate_handlers(to, died_as));
         }
         Ok(changed(count).except(skipped.len()))
+    }
+
+    /// A handler stays with its job, so its move is that of the job, which then gets its handler in the other queue. Otherwise
+    /// nothing would undo a job that was cancelled in a queue without workers.
+    fn unhandled_job(&self, handler: u64, [from, to]: [QueueId; 2], time: u64) -> Option<Moving> {
+        let (queue, target) = self.queues.get(&from).zip(self.queues.get(&to))?;
+        let job = self.job_of_handler(Link { queue: from, id: handler })?.id;
+        let waits = |it: &ItemRecord| {
+            matches!(it.state, ItemState::Ready { claimed: false } | ItemState::Delayed { .. })
+        };
+        queue.record(handler).filter(|it| waits(it) && it.saved().is_none())?;
+        let record = queue.record(job).filter(|it| {
+            it.parent().is_none() && it.children().is_none() && it.source().is_none()
+        })?;
+        let content = record.value.content();
+        let is_known = content.numeric_options().on_failure.is_some()
+            || queue.undoing(job, &content, target).0;
+        let is_owed = queue.live_handler(job) == Some(handler) && record.stop_end().is_none();
+        (is_known && is_owed && record.life().retry.is_none()).then_some(())?;
+
+        let mut moving =
+            Moving::of(queue, job, &record, Past { move_time: time, ..Past::default() })?;
+        self.vouch_for(&mut moving, &record, [from, to], true);
+        let dead = &mut moving.arriving;
+        (dead.state, dead.error, dead.attempts) =
+            (record.state, record.error.clone(), record.attempts);
+        dead.flow_mut().owes_handler = true;
+        dead.change_life(|life| {
+            (life.first_id, life.is_unsettled, life.handler) = (0, true, Handled::Pending)
+        });
+        Some(moving)
     }
 
     /// A failure handler tells of a death. With only `push` on a queue, a caller could otherwise make one up.
@@ -293,6 +342,9 @@ impl Queues {
                     queue.tasks_mut().enter((id, state), task.get(), kept, &mut for_tasks);
                 }
                 let id = queue.push_record(arriving, first);
+                if state == State::Dead {
+                    queue.report_news(News::Look(id));
+                }
                 if lease > 0 {
                     shared.leases.insert(lease, (to, id));
                 }

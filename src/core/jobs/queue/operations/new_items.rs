@@ -109,6 +109,7 @@ impl NewItem<'_> {
         if let Some((details, due)) = self.options.as_mut().filter(|_| options.max_delay.is_some())
         {
             *due = options.due_after(first_push, self.pushed.push_time());
+            details.expires = options.expiry_after(first_push, self.pushed.push_time());
             let life = Life { first_push: Some(first_push), ..Life::NONE };
             details.flow.get_or_insert_default().life = Some(Box::new(life));
         }

@@ -37,6 +37,9 @@ impl Queues {
         let ends_wait = mailbox.is_ended_by(signal);
         mailbox.last = mailbox.last.saturating_add(1);
         mailbox.signals.push(Signal { number: mailbox.last, ..signal.clone() });
+        if !self.is_frozen() {
+            mailbox.rouse();
+        }
 
         // A job that leaves the middle of a run cuts it in two.
         let (cut, goes) = record
@@ -80,6 +83,7 @@ impl Queues {
             |job: &u64| queue.record(*job).map(|it| (it.life().is_replaced, it.first_id(*job)));
         let live = match by {
             By::Id(job) => {
+                let job = &queue.present_id(*job);
                 let is_integer =
                     matches!(queue.ready().plain_runs().get(*job), Some(Value::Integer(_)));
                 queue

@@ -304,7 +304,7 @@ pub(super) fn decode_record(
     let mut record =
         ItemRecord { value, lease, seconds, attempts, place, state, error, details: None };
     let turn = decode_details(&mut record, reader)?;
-    flow.into_iter().for_each(|flow| *record.flow_mut() = flow);
+    flow.into_iter().for_each(|flow| record.restore_flow(flow));
     if state == ItemState::Waiting && !record.must_wait() && !record.life().is_blocked
         || record.saved().is_some_and(|it| it.last_result >= MOST)
     {

@@ -108,7 +108,7 @@ fn slice(
     let rest = &asked.ids[asked.ids.partition_point(|id| *id <= after)..];
     let named = rest.iter().take(MAX_TOUCHED).filter_map(|&id| {
         let item = match *queue == asked.queue {
-            true => queues.whole_item(queue, id),
+            true => queues.job_by_id(queue, id),
             false => queues.letter(queue, &asked.queue, id),
         };
         let is_letter = |it: &Item| it.past.as_ref().is_some_and(|it| it.source.is_some());

@@ -1,4 +1,4 @@
-//! Why `ChangeJobs` has left jobs out, in the words that all clients print.
+//! Why `ChangeJobs` has left jobs out, in the words that all clients print. So they name no flag of a command.
 
 use super::asked::{Asked, Place};
 use crate::model::operation::work::Way;
@@ -18,24 +18,24 @@ pub(super) fn explained(left: &LeftOut, asked: &Asked, places: &[Place]) -> Stri
     };
     match (left.why(), asked.change) {
         (Why::Cancelled, _) => format!(
-            "this leaves out {}: to retry those, use --cause cancelled",
+            "this leaves out {}: to retry those, filter by that cause",
             some("cancelled job")
         ),
         (Why::Expired, _) => {
-            format!("this leaves out {}: to retry those, use --cause expired", some("expired job"))
+            format!("this leaves out {}: to retry those, filter by that cause", some("expired job"))
         }
         (Why::ErrorNotKept, _) => format!(
-            "this leaves out {jobs} whose error was dropped for lack of memory: --error 'not kept' finds those"
+            "this leaves out {jobs} whose error was dropped for lack of memory: a filter by the error 'not kept' finds those"
         ),
         (Why::MustGoBack, _) => format!(
             "{jobs} {stay}: a dead letter whose saved steps may have been undone can only go back to its source"
         ),
         (Why::Handler, Change::Remove) => format!(
-            "this leaves out {}: to remove those, add --task TASK{HANDLER}",
+            "this leaves out {}: to remove those, filter by the task TASK{HANDLER}",
             some("failure handler")
         ),
         (Why::Handler, _) => format!(
-            "this leaves out {}: to cancel those, add --task TASK{HANDLER}",
+            "this leaves out {}: to cancel those, filter by the task TASK{HANDLER}",
             some("failure handler")
         ),
         (Why::Waiting, Change::Move) => {
@@ -48,27 +48,27 @@ pub(super) fn explained(left: &LeftOut, asked: &Asked, places: &[Place]) -> Stri
             "{jobs} {stay}: parents and children cannot move, because that would cut their links; let their flows end here"
         ),
         (Why::NoSource, _) => format!(
-            "{jobs} {stay}: only a job that died in another queue can go back; --to moves any"
+            "{jobs} {stay}: only a job that died in another queue can go back; name a target to move any"
         ),
         (Why::NoSuchJob, change) => format!(
             "this leaves out {}: {}",
             some("id"),
             match change {
                 Change::Retry if asked.failed_only =>
-                    "only jobs that have failed are retried; without --failed, ids also name cancelled and expired ones",
+                    "this retry is only for jobs that have failed; any other also takes cancelled and expired ones by id",
                 Change::Retry if asked.way == Way::Restart =>
                     "only a dead job can start again; first cancel it",
                 Change::Retry if asked.with_descendants =>
                     "only dead jobs are retried, and the failed descendants of others",
                 Change::Retry =>
-                    "only dead jobs are retried; --now also runs delayed ones, and --with-children the failed descendants of others",
+                    "only dead jobs are retried, unless you ask for delayed ones, or for the failed descendants of others",
                 Change::RetryNow => "a job stays as it is if it is ready, leased or finished",
                 Change::Move => "only ready and delayed jobs can move",
                 _ => "such a job never existed, has finished, or was removed",
             }
         ),
         (Why::Unchanged, Change::Move) => format!(
-            "{jobs} {stay}: a job cannot move behind an earlier one of its group, back to a queue that is gone, or if it is a failure handler, an integer or just delivered; for a group, pause the queue, let its jobs end, and move all of them"
+            "{jobs} {stay}: a job cannot move behind an earlier one of its group, back to a queue that is gone, or if it is an integer, was just delivered, or is a failure handler that cannot take its job along; for a group, pause the queue, let its jobs end, and move all of them"
         ),
         (Why::Unchanged, change) => format!(
             "{jobs} did not change: {}, perhaps by a call whose response was lost",
@@ -97,7 +97,7 @@ pub(super) fn explained(left: &LeftOut, asked: &Asked, places: &[Place]) -> Stri
             place(|it| it.is_hidden).unwrap_or_default()
         ),
         (Why::Removed, _) => format!(
-            "this leaves out {}: a job that was removed cannot be retried; send the flow again, or use --from-start",
+            "this leaves out {}: a job that was removed cannot be retried; if its join fails without it, retry its dead parent from the start",
             some("removed descendant")
         ),
         (Why::Settling, _) => format!(

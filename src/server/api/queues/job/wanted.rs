@@ -26,9 +26,13 @@ pub(in crate::server::api::queues) enum Trace {
 }
 
 impl Trace {
-    /// The id of a job that has not ended.
+    /// The id with which a job was sent, if it has not ended.
     pub(in crate::server::api::queues) fn live_id(&self) -> Option<u64> {
-        if let Self::Job(job) = self { (job.state != State::Dead).then_some(job.id) } else { None }
+        if let Self::Job(job) = self {
+            (job.state != State::Dead).then(|| job.first_id())
+        } else {
+            None
+        }
     }
 
     pub(super) fn item_mut(&mut self) -> &mut Item {
@@ -129,7 +133,7 @@ impl Wanted {
 
     fn by_id(&self, queues: &Queues) -> Option<Trace> {
         let letter = |place: Name| self.as_it_died(queues.letter(&place, &self.queue, self.id)?);
-        let job = queues.whole_item(&self.queue, self.id).map(Trace::Job);
+        let job = queues.job_by_id(&self.queue, self.id).map(Trace::Job);
         job.or_else(|| Some(Trace::Result(self.id, self.result(queues, self.id)?)))
             .or_else(|| self.dead_queues(queues).into_iter().find_map(letter).map(Trace::Job))
     }

@@ -78,6 +78,7 @@ impl Known {
                     other_names: Vec::new(),
                     end,
                     has_timed_out: false,
+                    is_roused: false,
                 });
             }
         }

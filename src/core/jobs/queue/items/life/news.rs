@@ -99,6 +99,12 @@ impl ItemRecord {
         }
     }
 
+    /// The ids by which senders can know a dead letter, or a job that has returned as one.
+    pub(in crate::core::jobs::queue) fn former_ids(&self) -> impl Iterator<Item = u64> {
+        let first = Some(self.life().first_id).filter(|id| *id > 0);
+        self.source().map(|it| it.id).into_iter().chain(first)
+    }
+
     /// What its end tells, if it has begun.
     pub(in crate::core::jobs::queue) fn end_of_turn(&self, id: u64) -> Option<News> {
         Some(News::Ended(self.turn_key().filter(|_| self.lease > 0)?, self.first_id(id)))

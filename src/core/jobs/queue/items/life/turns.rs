@@ -65,16 +65,23 @@ impl StoredQueue {
             .take(MAX_TOUCHED)
     }
 
-    /// The id of the dead letter here that died in this queue with this id.
+    /// The id of the dead letter here that was sent to this queue with this id, or died there with it.
     pub(in crate::core::jobs::queue) fn letter_of(
         &self,
         source: &Name,
         died_as: u64,
     ) -> Option<u64> {
-        self.work()?.indexes.dead.letters(died_as).take(MAX_TOUCHED).find(|id| {
+        self.work()?.indexes.dead.formerly(died_as).take(MAX_TOUCHED).find(|id| {
             self.record(*id)
                 .is_some_and(|it| it.source().is_some_and(|it| Name::from(&*it.queue) == *source))
         })
+    }
+
+    /// The id that a job of this queue has now. Its sender knows only the first, and a dead letter returns with another.
+    pub(in crate::core::jobs::queue) fn present_id(&self, id: u64) -> u64 {
+        let later = self.work().into_iter().flat_map(|work| work.indexes.dead.formerly(id));
+        let has_returned = |it: &u64| self.record(*it).is_some_and(|it| it.source().is_none());
+        later.take(MAX_TOUCHED).find(has_returned).unwrap_or(id)
     }
 
     /// Tells callers what a job waits for. Nothing of this is stored, so it cannot be out of date.

@@ -110,7 +110,8 @@ impl Queues {
                         self.queues.get(&queue)?.letter_of(&self.queues.get(&id)?.name, *job)?;
                     Some(Link { queue, id: letter })
                 });
-                let own = Link { queue: id, id: *job };
+                let own = self.queues.get(&id).map_or(*job, |it| it.present_id(*job));
+                let own = Link { queue: id, id: own };
                 once(own)
                     .filter(|it| self.record_of(*it).is_some_and(|it| it.is_dead()))
                     .chain(letter)

@@ -11,6 +11,7 @@ use crate::core::jobs::queue::items::scopes::Key;
 use crate::core::jobs::queue::state::Queues;
 use crate::core::planted::planted;
 use crate::model::operation::QueueId;
+use crate::model::operation::work::limits::MAX_TOUCHED;
 use crate::model::operation::work::{Cause, Handled, Life, Link, State, Way};
 
 /// How many jobs above one are looked at. A flow can be a chain of any length.
@@ -27,7 +28,9 @@ pub enum Obstacle {
     KeyUsed,
     /// Its handler has begun, and its task does not say what that undoes, or has said both.
     UndoesNotSet,
-    /// Its handler undoes its work, but some of that is left.
+    /// A handler in its flow has failed to undo some work, and can be retried.
+    UndoFailed,
+    /// Its handler undoes its work, but some of that is left, and no handler can undo it.
     NotUndone,
     /// It is being removed, or it is a handler whose job is gone.
     Gone,
@@ -60,8 +63,7 @@ impl ItemRecord {
         }
         let has_key = self.key().is_some();
         self.change_life(|life| {
-            let (has_turn, first_id) =
-                (has_key && !life.is_firing, if has_key { first_id } else { 0 });
+            let has_turn = has_key && !life.is_firing;
             *life = Life { has_turn, first_id, is_firing: life.is_firing, ..Life::NONE };
         });
     }
@@ -209,7 +211,7 @@ impl Queues {
         way: Way,
     ) -> Result<Start, Obstacle> {
         if way == Way::Restart {
-            return Ok(Start::Restart);
+            return self.check_undoing(job).map(|()| Start::Restart);
         } else if !record.resumes() || planted!(in self.planted, RetryGuesses) {
             return Ok(Start::Resume);
         }
@@ -235,8 +237,37 @@ impl Queues {
             // Only now, because one choice covers many jobs, and nothing is left of the steps that were undone.
             _ if way == Way::Resume => Ok(Start::Resume),
             (_, None) => Err(Obstacle::UndoesNotSet),
-            (_, Some(true)) => Err(Obstacle::NotUndone),
+            (_, Some(true)) => self.check_undoing(job).and(Err(Obstacle::NotUndone)),
         }
+    }
+
+    /// A new start drops the saved steps and the failed handlers of a flow. Nothing could then undo those steps.
+    fn check_undoing(&self, root: Link) -> Result<(), Obstacle> {
+        let (mut next, mut left) = (vec![root], MAX_TOUCHED);
+        while let Some(job) = next.pop() {
+            let Some((queue, record)) = self.queues.get(&job.queue).zip(self.record_of(job)) else {
+                continue;
+            };
+            let undoes = || {
+                record
+                    .life()
+                    .undoes
+                    .or_else(|| queue.undoing(job.id, &record.value.content(), queue).1)
+            };
+            // An operator who cancels a handler answers for its work.
+            let mut handlers = queue.handlers_of(&queue.name, job.id);
+            let has_failed = handlers.any(|(_, it)| it.is_dead_of_failure());
+            if has_failed && record.resumes() && undoes() != Some(false) {
+                return Err(Obstacle::UndoFailed);
+            }
+            if record.life().flaws > 0 {
+                let most = left;
+                next.extend(
+                    self.children_after(job, Link::FIRST).take(most).inspect(|_| left -= 1),
+                );
+            }
+        }
+        Ok(())
     }
 
     /// Judges the dead letters among these items that would go back by this move. Under the frozen rules, it judges none.

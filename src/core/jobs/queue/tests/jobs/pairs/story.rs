@@ -26,6 +26,9 @@ pub(super) struct Setup {
     pub pauses: bool,
     /// Whether job 1 saves its place when it begins.
     pub saves: bool,
+    /// Whether it then sends a job that is not its child, and whether it goes on after a step's final error.
+    pub sends: bool,
+    pub recovers: bool,
     pub role: Option<Role>,
     /// Whether nobody tries to move job 1.
     pub stays: bool,
@@ -96,6 +99,13 @@ impl Story {
         if story.setup.saves {
             story.save(Save { finished_step: true, ..Save::default() });
         }
+        if story.setup.sends {
+            let children = vec![Batch { queue: "sent".into(), items: vec![content("sent")] }];
+            story.save(Save { children, is_detached: true, ..Save::default() });
+        }
+        if story.setup.recovers {
+            story.save(Save { recovers: true, ..Save::default() });
+        }
         if story.setup.role == Some(Role::Parent) {
             story.spawn().end_child();
         }
@@ -109,6 +119,13 @@ impl Story {
             }
         }
         story.check_parent();
+        let sent = story.queues.summary("sent").map(|it| it.counts);
+        assert_eq!(
+            sent,
+            story.setup.sends.then_some([1, 0, 0, 0]),
+            "{}: no ending reaches it",
+            story.name
+        );
         story.outcome.join(" ")
     }
 

@@ -106,6 +106,7 @@ pub(super) const FEATURES: &[Feature] = &[
     ("NewItem.due_time",                |it| it.job.due_time = Some(NOW + 5), &[]),
     ("NewItem.priority",                |it| it.job.priority = Some(3), &[]),
     ("Save Save.checkpoint Save.archive Save.progress Save.finished_step", |it| it.saves = true, &[]),
+    ("Save.detached",                   |it| it.sends = true, &[]),
     ("SetQueue.paused",                 |it| it.pauses = true, &[]),
     ("SetQueue.lease_duration",         |it| it.queue.lease = Some(20), &[]),
     ("Policy.max_items",                |it| it.queue.max_items = Some(3), &[]),
@@ -129,6 +130,9 @@ pub(super) const FEATURES: &[Feature] = &[
         &[(AGAIN, "1 2 3")]),
     ("SetQueue.on_failure SetQueue.undoes", |it| (it.headers, it.has_handler) = (vec![("task", "mail")], true), HANDLED),
     ("NewItem.on_failure",              |it| (it.headers, it.job.on_failure) = (vec![("task", "mail")], Some(true)), HANDLED),
+    // Its own code may have undone a step, and without a task no `undoes` can say so. With `undoes` false it returns as usual.
+    ("Save.recovers",                   |it| it.recovers = true, &[("revive resend uncancel join-retry", "2 3 1:dead")]),
+    ("Save.recovers SetQueue.undoes",   |it| (it.headers, it.recovers) = (vec![("task", "mail")], true), &[("ack", "2 3")]),
     ("NewItem.ttl",                     |it| (it.job.ttl, it.job.due_time) = (Some(60_000), None),
         &[("stall join-stall", "3 1:dead 2:dead"), ("move-stall", "3 2:dead 1@other:dead")]),
     ("Policy.max_age",                  |it| it.queue.max_age = Some(60), &[("stall join-stall", "3"), ("move-stall", "1@other 3")]),
@@ -193,6 +197,4 @@ pub(super) const APART: &[&str] = &[
     "Receive.try_id Receive.unanswered Commit.exceed_limits",
     // The called replica turns these into other calls.
     "Declare SetQueue.override_declared ChangeJobs Release.misfit",
-    // The first sends jobs as a push does, and the second only changes the verdict on a retry: see the tests of saves.
-    "Save.detached Save.recovers",
 ];
