@@ -43,6 +43,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "tables requests events",
             "items",
             "bodies",
+            "frozen",
             "size limits digest",
         ],
     ),
@@ -260,6 +261,22 @@ fn the_state_machine_names_the_module_of_each_import() {
             assert!(!name.starts_with(char::is_uppercase), "{module} imports {path}");
         }
     }
+}
+
+/// `admission` keeps the rules of old releases in a file of its own.
+#[test]
+fn only_the_frozen_rules_compare_levels() {
+    let compares = |code: &str| {
+        let words = Vec::from_iter(code.split_whitespace());
+        let is_level = |word: &str| word.starts_with("Level::") || word.ends_with("level");
+        words.array_windows().any(|[left, sign, right]| {
+            ["<", "<=", ">", ">=", "==", "!="].contains(sign) && (is_level(left) || is_level(right))
+        })
+    };
+    let mut found = code_of("core/jobs/queue");
+    found.retain(|module, code| compares(code) && !module.contains("::admission"));
+    let (frozen, others): (Vec<_>, Vec<_>) = found.keys().partition(|it| it.contains("::frozen"));
+    assert!(!frozen.is_empty() && others.is_empty(), "move the old rule to `frozen`: {others:?}");
 }
 
 /// The check of the layers allows imports from a `mod.rs` above a file. Here, each `mod.rs` only uses its files.

@@ -18,7 +18,7 @@ use crate::model::codec::Malformed;
 use crate::model::operation::Executed;
 use crate::model::operation::work::Content;
 use crate::model::operation::work::task::TaskHash;
-use crate::model::types::{Level, Stub};
+use crate::model::types::Stub;
 
 /// A content of more bytes gets a stub. Below that, stub and catalog would save little.
 pub(super) const SHORT: usize = 256;
@@ -81,11 +81,11 @@ impl Bodies {
     }
 
     /// What the state keeps of a pushed content: itself, or a stub with this number.
-    pub(super) fn reduce(content: &Content, number: u64, level: Level) -> Content {
-        if content.len() <= SHORT || level < Level::V0_5 && content.integer().is_some() {
+    pub(super) fn reduce(content: &Content, number: u64) -> Content {
+        if content.len() <= SHORT {
             return content.clone();
         }
-        let task = Some(content.task()).filter(|name| level >= Level::V0_5 && !name.is_empty());
+        let task = Some(content.task()).filter(|name| !name.is_empty());
         content.reduced_to(Stub::of(number, content.bytes()), task.map(TaskHash::of))
     }
 

@@ -2,8 +2,6 @@
 
 use twox_hash::XxHash3_64;
 
-use crate::model::types::Level;
-
 /// FNV-1a over 64-bit words, with a shift after each so that high bits reach the low ones. Each step is a bijection:
 /// two inputs of one length that differ in a single word never collide. Not for use against an adversary.
 #[derive(Debug)]
@@ -32,17 +30,21 @@ impl Digest {
         self.add(rest.iter().fold(0, |word, byte| word << 8 | u64::from(*byte)));
     }
 
-    /// Adds bytes that can be many. From [`Level::V0_3`] on they go through XXH3, which is several times as fast.
-    pub(super) fn add_long(&mut self, bytes: &[u8], level: Level) {
-        if level >= Level::V0_3 {
-            self.add(XxHash3_64::oneshot(bytes))
-        } else {
-            self.add_bytes(bytes)
-        }
+    /// Adds bytes that can be many. They go through XXH3, which is several times as fast.
+    pub(super) fn add_hash_of(&mut self, bytes: &[u8]) {
+        self.add(XxHash3_64::oneshot(bytes));
     }
 
     /// The hash.
     pub(super) fn finish(self) -> u64 {
         self.0
     }
+}
+
+/// The number under which handlers are listed: by their job's queue and id, or by its key and 0.
+pub(super) fn listed_as(text: &str, id: u64) -> u64 {
+    let mut hash = Digest::new();
+    hash.add_bytes(text.as_bytes());
+    hash.add(id);
+    hash.finish()
 }

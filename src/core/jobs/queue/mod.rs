@@ -14,6 +14,7 @@
 //! events      what happened, for the journal and the monitor
 //! items       one queue and its items
 //! bodies      long bodies, which items know only by their stubs
+//! frozen      details in which old logs differ; each folder of that name has only what earlier releases did
 //! size        what each thing counts for
 //! limits      the fixed limits
 //! digest      the hash that replicas compare
@@ -27,6 +28,7 @@ mod admission;
 mod bodies;
 mod digest;
 mod events;
+mod frozen;
 mod items;
 mod limits;
 mod observe;

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
+use prost::Message;
 use serde::de::IgnoredAny;
 use serde_json::json;
-use prost::Message;
 use tonic::{Request, Status};
 use tonic_types::StatusExt;
 

@@ -90,13 +90,10 @@ impl WorkState {
     ) {
         match end {
             End::Lease(id) => {
-                self.change(ready, id, |record| record.error = record.error.after_lease(now.level));
+                self.change(ready, id, |record| record.error = record.error.after_lease());
                 self.fail(ready, id, Wait::Not { claimed: true }, now);
             }
-            End::Delay(id) => {
-                self.end_delay(ready, id);
-                self.hold_behind_flow(ready, id, now);
-            }
+            End::Delay(id) => self.end_delay(ready, id),
             End::Debt => self.debt.pay(self.settings.max_per_period, tick),
             End::Slots => self.slots.end(tick),
             End::GroupSlots => self.end_group_slots(),
@@ -135,7 +132,6 @@ impl WorkState {
         }
         if timer == Timer::Due {
             self.end_delay(ready, id);
-            self.hold_behind_flow(ready, id, now);
             return None;
         }
         self.change(ready, id, |record| record.details.get_or_insert_default().has_expired = true);

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use crate::model::codec::{Malformed, Reader, Writer};
 use crate::model::operation::work::limits::MAX_ERROR;
-use crate::model::types::Level;
 
 /// Why the last attempt failed.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -36,7 +35,7 @@ pub(in crate::core::jobs::queue) enum Error {
     KeyHeld(u64),
 }
 
-/// How many attempts in a row have ended with their leases. Below [`Level::V0_5`] it is always one.
+/// How many attempts in a row have ended with their leases.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(in crate::core::jobs::queue) enum Streak {
     /// The one lease that ended was renewed afterwards.
@@ -65,20 +64,16 @@ impl Error {
     }
 
     /// What it becomes when its item's lease ends.
-    pub(in crate::core::jobs::queue) fn after_lease(&self, level: Level) -> Self {
+    pub(in crate::core::jobs::queue) fn after_lease(&self) -> Self {
         Self::LeaseEnded(match self {
-            Self::LeaseEnded(Streak::One | Streak::Several) if level >= Level::V0_5 => {
-                Streak::Several
-            }
+            Self::LeaseEnded(Streak::One | Streak::Several) => Streak::Several,
             _ => Streak::One,
         })
     }
 
     /// A lease that had ended is renewed. Its attempt goes on, and must not count twice if the lease ends again.
-    pub(in crate::core::jobs::queue) fn note_late_renewal(&mut self, level: Level) {
-        if let Self::LeaseEnded(streak) = self
-            && level >= Level::V0_5
-        {
+    pub(in crate::core::jobs::queue) fn note_late_renewal(&mut self) {
+        if let Self::LeaseEnded(streak) = self {
             *streak = if *streak == Streak::Several { Streak::One } else { Streak::Zero };
         }
     }
@@ -104,10 +99,10 @@ impl Error {
     }
 
     /// What it becomes when its item expires. That never takes more room.
-    pub(in crate::core::jobs::queue) fn after_expiry(&self, level: Level) -> Self {
+    pub(in crate::core::jobs::queue) fn after_expiry(&self) -> Self {
         match self {
-            Self::Told(error) if level >= Level::V0_4 => Self::ExpiredAfter(Arc::clone(error)),
-            Self::LeaseEnded(_) if level >= Level::V0_4 => Self::ExpiredAfterLease,
+            Self::Told(error) => Self::ExpiredAfter(Arc::clone(error)),
+            Self::LeaseEnded(_) => Self::ExpiredAfterLease,
             _ => Self::Expired,
         }
     }

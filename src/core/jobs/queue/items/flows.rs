@@ -2,12 +2,13 @@
 //! no ending of a child escapes its parent.
 
 use super::StoredQueue;
+use super::frozen::holds::{Holding, Holds};
 use super::indexes::shift_entry;
 use super::item_record::{ItemRecord, ItemState};
 use super::results::Results;
 use crate::core::jobs::packed::{Buffer, Pack, Table};
 use crate::core::jobs::queue::bodies::Bodies;
-use crate::core::jobs::queue::digest::Digest;
+use crate::core::jobs::queue::digest::listed_as;
 use crate::core::jobs::queue::size::Size;
 use crate::model::operation::work::{Archive, Children, Content, Link, Mailbox};
 use crate::model::types::Stub;
@@ -76,14 +77,6 @@ impl Busy {
     ];
 }
 
-/// The number under which handlers are listed: by their job's queue and id, or by its key and 0.
-pub(super) fn listed_as(text: &str, id: u64) -> u64 {
-    let mut hash = Digest::new();
-    hash.add_bytes(text.as_bytes());
-    hash.add(id);
-    hash.finish()
-}
-
 /// All of a record that [`Flows`] depends on. The default is that of a job outside flows, or outside the queue.
 #[derive(Clone, PartialEq, Eq, Default)]
 pub(super) struct Standing {
@@ -102,25 +95,24 @@ pub(super) struct Standing {
     handles: Option<u64>,
     /// Whether it is a handler that workers have yet to finish.
     is_busy_handler: bool,
-    /// For one that holds up a key: what that key is [`listed_as`].
-    holds_key: Option<u64>,
-    is_behind_handler: bool,
+    frozen: Holding,
 }
 
 impl Standing {
     /// None for a job outside flows.
     #[inline]
     pub(super) fn of(record: &ItemRecord) -> Option<Self> {
-        let is_behind_handler = record.behind_handler().is_some();
+        let frozen = Holding::of_frozen(record);
         let Some(flow) = record.flow() else {
-            return is_behind_handler.then(|| Self { is_behind_handler, ..Self::default() });
+            return frozen.is_behind_handler.then(|| Self { frozen, ..Self::default() });
         };
         let fate = if record.is_settled() { Fate::Dead } else { Fate::Live };
         let is_blocked = record.state == ItemState::Waiting && !record.must_wait();
         let waits = record.state == ItemState::Waiting && !is_blocked;
         let wait = record.mailbox().filter(|_| waits).and_then(Mailbox::open_wait);
-        let rests =
-            wait.is_some() || is_behind_handler || matches!(record.state, ItemState::NotDue { .. });
+        let rests = wait.is_some()
+            || frozen.is_behind_handler
+            || matches!(record.state, ItemState::NotDue { .. });
         let busy = Busy { is_fresh: record.lease == 0, has_group: record.group().is_some() };
         Some(Self {
             child: flow.parent.map(|parent| (parent, fate)),
@@ -133,8 +125,7 @@ impl Standing {
             checkpoint: flow.checkpoint().and_then(Content::stub),
             archive: flow.saved.as_ref().map(|it| it.archive.clone()).unwrap_or_default(),
             handles: flow.failure.as_ref().map(|it| listed_as(&it.queue, it.id)),
-            holds_key: record.held_key().map(|key| listed_as(key, 0)),
-            is_behind_handler,
+            frozen,
         })
     }
 }
@@ -157,10 +148,7 @@ pub(in crate::core::jobs::queue) struct Flows {
     pub(in crate::core::jobs::queue) busy_handlers: u32,
     /// The failure handlers, by their dead jobs. Their own ids are inverted, so that the newest comes first.
     pub(in crate::core::jobs::queue) handlers: Table<(u64, u64)>,
-    /// The same for those that hold up a key, by that.
-    pub(super) key_handlers: Table<(u64, u64)>,
-    /// How many retried jobs wait for a handler.
-    pub(super) behind_handlers: u64,
+    pub(super) frozen: Holds,
     pub(in crate::core::jobs::queue) results: Results,
     /// What a change of the queue means outside of it: for parents, and for long bodies. Both are empty between changes.
     shifts: Vec<(Link, Shift)>,
@@ -175,9 +163,7 @@ impl Flows {
         shift_entry(&mut self.children, both.map(|it| Some((it.child?.0, id))), &());
         shift_entry(&mut self.timeouts, both.map(|it| Some((it.timeout?, id))), &());
         shift_entry(&mut self.handlers, both.map(|it| Some((it.handles?, !id))), &());
-        shift_entry(&mut self.key_handlers, both.map(|it| Some((it.holds_key?, !id))), &());
-        self.behind_handlers += u64::from(after.is_behind_handler);
-        self.behind_handlers -= u64::from(before.is_behind_handler);
+        self.frozen.shift_frozen(id, both.map(|it| it.frozen));
         for (kind, count) in Busy::ALL.map(Some).into_iter().zip(&mut self.busy) {
             *count = *count + u32::from(after.busy == kind) - u32::from(before.busy == kind);
         }
@@ -240,15 +226,8 @@ impl Flows {
         assert!(self.waiting == fresh.waiting, "each waiting job is listed");
         assert!(self.blocked == fresh.blocked, "each blocked job is listed");
         assert_eq!(self.busy_handlers, fresh.busy_handlers, "the busy handlers are counted");
-        assert!(
-            self.key_handlers == fresh.key_handlers,
-            "each handler is listed by the key that it holds up"
-        );
         assert!(self.handlers == fresh.handlers, "each handler is listed by its dead job");
-        assert_eq!(
-            self.behind_handlers, fresh.behind_handlers,
-            "the jobs behind handlers are counted"
-        );
+        assert!(self.frozen == fresh.frozen, "the waits of release 0.6.0 are listed");
         assert!(self.timeouts == fresh.timeouts, "each wait for a signal is listed by its timeout");
     }
 
@@ -283,7 +262,7 @@ impl StoredQueue {
         for (parent, shift) in std::mem::take(&mut flows.shifts) {
             tell(parent, shift, flows.count(parent, shift));
         }
-        let has_handlers = !flows.handlers.is_empty() || flows.behind_handlers > 0;
+        let has_handlers = !flows.handlers.is_empty() || flows.frozen.behind_handlers > 0;
         if flows.children.is_empty()
             && flows.saved.is_empty()
             && flows.results.is_empty()

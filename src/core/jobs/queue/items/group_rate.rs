@@ -16,11 +16,11 @@ use super::rate_limit::Rate;
 use super::slots::{Slots, Taken};
 use super::work_state::WorkState;
 use crate::core::jobs::queue::digest::Digest;
+use crate::core::jobs::queue::frozen;
 use crate::core::jobs::queue::size::Size;
 use crate::model::operation::work::Settings;
 use crate::model::operation::work::limits::MAX_TOUCHED;
 use crate::model::operation::{QueueId, RatedGroup, SlotBatch};
-use crate::model::types::Level;
 
 impl WorkState {
     /// Whether groups count for the memory of their slots.
@@ -67,7 +67,8 @@ impl WorkState {
         let Some(Held { mut slots, .. }) = self.held_by(name).filter(|it| it.era < era) else {
             return;
         };
-        let rate = Rate::of_group(&self.settings).filter(|_| now.level >= Level::V0_6);
+        let rate =
+            Rate::of_group(&self.settings).filter(|_| !frozen::frees_slots_of_groups(now.level));
         let held = rate.and_then(|rate| {
             slots.change_rate(rate, now.clock);
             Held::of(era, slots, rate)
@@ -77,7 +78,7 @@ impl WorkState {
 
     /// An item of this group is handed out.
     pub(super) fn take_group_slot(&mut self, name: Arc<str>, now: Now, lease: Option<u64>) {
-        if now.level >= Level::V0_6 && self.has_earlier_era() {
+        if !frozen::frees_slots_of_groups(now.level) && self.has_earlier_era() {
             self.carry_over(&name, now);
         }
         let change = self.change_slots(&name, |slots, rate| slots.take(rate, now.clock, lease));

@@ -11,7 +11,6 @@ use super::ready_list::{NO_PLACE, Place, Rank, is_begun};
 use crate::core::jobs::packed::{Buffer, Pack, Table};
 use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::size::Size;
-use crate::model::types::Level;
 
 /// The lowest one is served next: the rank of its first item, then its leases, then its turn.
 pub(in crate::core::jobs::queue) type Claim = (Rank, u64, u64);
@@ -45,7 +44,7 @@ pub(in crate::core::jobs::queue) struct Turns {
 #[derive(Clone, Debug, Default)]
 pub(in crate::core::jobs::queue) struct Groups {
     /// All groups that an item names, so each is counted from its first push on; and those that hold slots.
-    groups: Table<Arc<str>, Group>,
+    pub(super) groups: Table<Arc<str>, Group>,
     /// How many of them have a turn.
     active: u64,
     last_number: u64,
@@ -70,7 +69,7 @@ type Head = (u64, u64, u32);
 type InLine = ((Rank, Place), u64);
 
 #[derive(Clone, Debug, Default)]
-struct Group {
+pub(super) struct Group {
     /// It stands for the name in other tables. Replicas can differ in it.
     number: u64,
     /// How many items name it, in any state.
@@ -107,7 +106,7 @@ impl Group {
         self.first.map(|((rank, _), _)| (rank, self.retries > 0, leases, self.turn))
     }
 
-    fn head(&self) -> Option<Head> {
+    pub(super) fn head(&self) -> Option<Head> {
         let allowed = self.ready.min(self.allowed_by_rate());
         self.first.map(|(_, id)| (self.number, id, allowed))
     }
@@ -202,11 +201,15 @@ impl Groups {
         self.groups.get(name).map_or(0, |group| group.items)
     }
 
-    /// The ids of their ready items, group by group. From [`Level::V0_4`] on, that visits no group without any.
-    pub(in crate::core::jobs::queue) fn ids(&self, level: Level) -> impl Iterator<Item = u64> {
-        let by_name = self.groups.iter().take_while(move |_| level < Level::V0_4);
-        let by_order = self.order.iter().take_while(move |_| level >= Level::V0_4);
-        let heads = by_name.filter_map(|(_, group)| group.head()).chain(by_order.map(|(_, it)| it));
+    /// The ids of their ready items, group by group. That visits no group without any.
+    pub(in crate::core::jobs::queue) fn ids(&self) -> impl Iterator<Item = u64> {
+        self.ids_behind(self.order.iter().map(|(_, head)| head))
+    }
+
+    pub(super) fn ids_behind(
+        &self,
+        heads: impl Iterator<Item = Head>,
+    ) -> impl Iterator<Item = u64> {
         heads.flat_map(|(number, first, _)| {
             std::iter::once(first).chain(self.lines.under(&number).map(|(_, id)| id))
         })

@@ -242,11 +242,8 @@ impl OptionIndexes {
         }
         if let Some(key) = record.scoped_key() {
             self.keys.shift(&key, id, positions.map(|it| it?.key));
-            if let Some(source) = record.source().filter(|_| record.replaces())
-                && before.is_some() != after.is_some()
-            {
-                let is_here = positions.map(|it| it.is_some());
-                self.keys.shift_letter(&source.queue, &key.name, id, is_here);
+            if before.is_some() != after.is_some() {
+                self.keys.shift_letter_frozen((id, record), positions.map(|it| it.is_some()));
             }
         }
         shift_entry(&mut self.due_times, positions.map(|it| Some((it?.due()?, id))), &());

@@ -9,22 +9,17 @@ use crate::core::jobs::packed::{Buffer, Pack, Table};
 
 /// A [`Hold`] and a [`KeyRole`] as a byte, and a scope. Without a scope it takes only that byte.
 #[derive(Clone, Debug)]
-struct Class(u8, Scope);
+pub(super) struct Class(pub(super) u8, pub(super) Scope);
 
 pub(in crate::core::jobs::queue) const HOLDS: [Hold; 3] = [Hold::Waits, Hold::Runs, Hold::Dead];
 pub(in crate::core::jobs::queue) const ROLES: [KeyRole; 5] =
     [KeyRole::Idle, KeyRole::Blocked, KeyRole::Turn, KeyRole::Outdated, KeyRole::Aside];
-/// In place of a class, for the further entry of a debounced dead letter.
-const LETTER: u8 = 15;
+/// How many classes there are.
+pub(super) const CLASSES: u8 = 15;
 const HAS_SCOPE: u8 = 16;
 
 fn class_of(hold: Hold, role: KeyRole) -> u8 {
     5 * hold as u8 + role as u8
-}
-
-/// The entry fits into what a letter pays for its move, because it leaves out the key's text.
-fn letter_prefix(source: &str, key: &str) -> (Arc<str>, Class) {
-    (Arc::default(), Class(LETTER, Scope::of_letters(source, key)))
 }
 
 impl Pack for Class {
@@ -101,9 +96,9 @@ impl KeyRole {
 #[derive(Clone, Debug, Default)]
 pub(in crate::core::jobs::queue) struct Keys {
     /// By key, class and id.
-    items: Table<((Arc<str>, Class), u64)>,
+    pub(super) items: Table<((Arc<str>, Class), u64)>,
     /// How many items each class has, and how many items have no scope, or one. No search goes where nothing is.
-    counts: [u32; LETTER as usize],
+    counts: [u32; CLASSES as usize],
     by_scope: [u32; 2],
     pub(in crate::core::jobs::queue) kept: KeptKeys,
 }
@@ -270,22 +265,6 @@ impl Keys {
             .and_then(|it| self.counts.get_mut(usize::from(it)))
             .into_iter()
             .for_each(|it| *it += 1);
-    }
-
-    /// A debounced dead letter comes or goes. It also stands under its source, or the letters of other queues would hide it.
-    pub(super) fn shift_letter(&mut self, source: &str, key: &str, id: u64, is_here: [bool; 2]) {
-        self.items.shift(&is_here.map(|it| it.then(|| (letter_prefix(source, key), id))), &());
-    }
-
-    /// The ids of those, the newest first. Some can have another source or key.
-    pub(in crate::core::jobs::queue) fn letters(
-        &self,
-        source: &str,
-        key: &str,
-    ) -> impl Iterator<Item = u64> + use<'_> {
-        let prefix = letter_prefix(source, key);
-        let below = move |end: &u64| self.items.last_under(&prefix, end).map(|(id, ())| id);
-        std::iter::successors(below(&u64::MAX), below)
     }
 
     /// The invariants: `fresh` was built from the records alone, so it keeps no key.

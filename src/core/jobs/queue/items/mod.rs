@@ -13,7 +13,7 @@
 //!       item_record   one item: its value, state, lease, attempts, error and details
 //!     indexes         the records by what ends next, with those for options: groups, keys, kept_keys, dead
 //!     flows           its children and waiting jobs, and their results; waits has how those wake
-//!     slots           its rate, with burst; group_rate has that of its groups, and rate that of release 0.3.0
+//!     slots           its rate, with burst; group_rate has that of its groups
 //! ```
 //!
 //! The other files answer one question about a queue each: `order` which item is next, `deadlines` what ends next, `search`
@@ -43,7 +43,6 @@ pub(super) mod leases;
 pub(super) mod life;
 pub(super) mod order;
 pub(super) mod plain_runs;
-pub(super) mod rate;
 pub(super) mod rate_limit;
 pub(super) mod ready_list;
 pub(super) mod record_table;
@@ -70,12 +69,12 @@ use self::kept_keys::Kept;
 use self::leases::Leases;
 use self::rate_limit::Rate;
 use self::ready_list::{NO_PLACE, ReadyList};
-use self::scopes::Key;
 use self::tasks::Tasks;
 use self::value::Value;
 use self::work_state::{Payer, WorkState};
 use crate::core::jobs::queue::bodies::Bodies;
 use crate::core::jobs::queue::digest::Digest;
+use crate::core::jobs::queue::frozen::marks_no_versions;
 use crate::core::jobs::queue::size::Size;
 use crate::model::codec::{Malformed, Writer};
 use crate::model::operation::options::Options as _;
@@ -86,21 +85,13 @@ use crate::model::types::{Level, Stub};
 /// A run of at most so many contents is not worth its own memory.
 const SHORT_RUN: u64 = 64;
 
-/// Where in the order an operation is executed. An effect that a release changes looks at the level, and keeps its old form
-/// below that release's level: old logs and replicas that are not upgraded yet depend on it.
+/// Where in the order an operation is executed. Only the folders `frozen` look at the level.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::core::jobs::queue) struct Now {
     pub(in crate::core::jobs::queue) clock: u64,
     pub(in crate::core::jobs::queue) level: Level,
     /// Whether this is a test server, in which a retry delay has no jitter.
     pub(in crate::core::jobs::queue) is_test: bool,
-}
-
-impl Now {
-    /// Whether the life cycle of release 0.6.0 holds: in an old log, and until the upgrade from that release has finished.
-    pub(in crate::core::jobs::queue) fn is_frozen(self) -> bool {
-        self.level < Level::V0_7
-    }
 }
 
 /// A queue.
@@ -446,10 +437,6 @@ impl StoredQueue {
         // The name of a task leaves with its last job, so the event comes first.
         note(self, &record);
         self.ready.tasks.shift(id, &record.value, [Some(record.state()), None]);
-        let handled = record.held_key().map(|key| Key::new(key, None));
-        if let Some(key) = record.children().and_then(|_| record.scoped_key()).or(handled) {
-            self.with_work(|work, ready| work.review_successors(ready, &key, now));
-        }
         Some(record)
     }
 
@@ -477,7 +464,7 @@ impl StoredQueue {
             && let Some(keeping) = self.keeping_of(&done).filter(|it| !it.is_window)
             && let Some(key) = done.scoped_key()
         {
-            let replaces = done.replaces() && now.level >= Level::V0_6;
+            let replaces = done.replaces() && !marks_no_versions(now.level);
             self.keep(Kept { key, tick: keeping.tick(now.clock), id: 0, replaces });
         }
     }
@@ -505,7 +492,8 @@ impl StoredQueue {
         self.with_work(|work, ready| {
             work.change(ready, id, |it| {
                 if !matches!(it.state, ItemState::Leased { .. }) {
-                    it.error.note_late_renewal(level);
+                    it.error.note_late_renewal();
+                    it.error.simplify_frozen(level);
                 }
                 (it.state, it.seconds) = (state, seconds);
             })

@@ -11,7 +11,7 @@ use crate::model::operation::work::By;
 /// The hash of a key's scope. A table has no space for a second name. Callers gain nothing from a collision, because they can also
 /// push without a scope.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
-pub(in crate::core::jobs::queue) struct Scope(u64);
+pub(in crate::core::jobs::queue) struct Scope(pub(super) u64);
 
 impl Scope {
     pub(in crate::core::jobs::queue) const NONE: Self = Self(0);
@@ -22,12 +22,6 @@ impl Scope {
 
     pub(in crate::core::jobs::queue) fn of(name: Option<&str>) -> Self {
         name.map_or(Self::NONE, |name| Self(XxHash3_64::oneshot(name.as_bytes()).max(2)))
-    }
-
-    /// Where the debounced dead letters of one source and key stand. A collision only costs a look, so half a hash is enough.
-    pub(super) fn of_letters(source: &str, key: &str) -> Self {
-        let seed = XxHash3_64::oneshot(source.as_bytes());
-        Self((XxHash3_64::oneshot_with_seed(seed, key.as_bytes()) >> 32).max(2))
     }
 
     /// The next one in the index.

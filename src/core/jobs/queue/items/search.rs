@@ -6,7 +6,6 @@ use crate::model::operation::QueueId;
 use crate::model::operation::work::QueueSummary;
 use crate::model::operation::work::limits::MAX_TOUCHED;
 use crate::model::operation::work::{By, Item, State};
-use crate::model::types::Level;
 
 impl StoredQueue {
     /// The queue as callers see it.
@@ -34,14 +33,13 @@ impl StoredQueue {
     /// The ids of the first items in a state: of ready ones those that stand first in the line, of leased and delayed ones
     /// those that are due first, of dead ones the lowest. Items with a group or a due time come after the others, and
     /// those that wait for other jobs last. Dead ones that are being removed are left out.
-    pub(in crate::core::jobs::queue) fn first_in(&self, state: State, level: Level) -> Vec<u64> {
+    pub(in crate::core::jobs::queue) fn first_in(&self, state: State) -> Vec<u64> {
         let indexes = self.work().map(|work| &work.indexes);
         let of_options = indexes.and_then(|indexes| indexes.of_options.as_deref());
         let first = |ids: &mut dyn Iterator<Item = u64>| ids.take(MAX_TOUCHED).collect();
         match state {
             State::Ready => {
-                let grouped =
-                    of_options.into_iter().flat_map(|of_options| of_options.groups.ids(level));
+                let grouped = of_options.into_iter().flat_map(|of_options| of_options.groups.ids());
                 first(&mut self.ready().ids().map(|(_, id)| id).chain(grouped))
             }
             State::Leased => {

@@ -1,4 +1,4 @@
-//! A queue's rate, from [`Level::V0_4`] on: each hand-out holds a slot for a time.
+//! A queue's rate: each hand-out holds a slot for a time.
 //!
 //! A rate of 2.5 a second has two slots that are held for a second, and one for the fraction, which is held for two seconds.
 //! So any k seconds have at most k times the rate, rounded up, wherever they begin.
@@ -18,11 +18,11 @@ use super::burst::{Burst, MOST_BATCHES};
 use super::item_record::end_of;
 use super::rate_limit::{LONGEST_REFILL, Rate};
 use crate::core::jobs::packed::{Buffer, Pack};
+use crate::core::jobs::queue::frozen;
 use crate::core::jobs::queue::size::Size;
 use crate::model::codec::Malformed;
 use crate::model::operation::work::Settings;
 use crate::model::operation::{QueueId, RatedGroup, SlotBatch};
-use crate::model::types::Level;
 
 /// The slots that are held. The default is none.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -174,7 +174,7 @@ impl Slots {
         let last = self.fraction;
         self.change_rate(new, now.clock);
         let time = new.time_of_fraction().filter(|_| !new.has_burst());
-        if now.level >= Level::V0_6
+        if !frozen::reuses_ticks_of_slots(now.level)
             && time.is_some_and(|it| end_of_fraction(now.clock, it) == last.until)
         {
             self.fraction = HeldSlots { holder: RETURNED, ..last };

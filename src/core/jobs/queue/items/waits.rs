@@ -7,7 +7,6 @@ use super::item_record::{ItemRecord, ItemState};
 use super::ready_list::{ReadyList, begun_place};
 use super::work_state::WorkState;
 use crate::model::operation::work::Saved;
-use crate::model::types::Level;
 
 impl WorkState {
     /// A job's attempt ends with a save. It runs again once the waits in `after` are over.
@@ -22,16 +21,11 @@ impl WorkState {
             record.error = Error::None;
             let saved = record.flow_mut().saved.get_or_insert_default();
             (saved.wait, saved.mailbox) = (after.wait, after.mailbox.clone());
-            saved.has_waited = now.level >= Level::V0_6;
+            saved.has_waited = true;
         });
         match self.records.get(id).is_some_and(|record| record.has_expired()) {
             true => self.bury_expired(ready, id, now),
             false => self.wake(ready, id),
-        }
-        if let Some(key) =
-            self.records.get(id).and_then(|it| it.children().and_then(|_| it.scoped_key()))
-        {
-            self.review_successors(ready, &key, now);
         }
     }
 

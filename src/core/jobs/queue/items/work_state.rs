@@ -4,22 +4,22 @@ use std::sync::Arc;
 
 use super::Now;
 use super::flows::{Fate, Flows, Standing};
+use super::frozen::debt::Debt;
 use super::group_slots::GroupRate;
 use super::groups::Turns;
 use super::indexes::{Indexes, Position};
 use super::item_record::{BY_CALENDAR, ItemRecord, ItemState, calendar_time, end_of};
 use super::life::news::{Pending, Watched};
-use super::rate::Debt;
 use super::rate_limit::Rate;
 use super::ready_list::{NO_PLACE, ReadyList, is_begun};
 use super::record_table::RecordTable;
 use super::slots::Slots;
 use crate::core::jobs::queue::digest::Digest;
+use crate::core::jobs::queue::frozen::has_anonymous_slots;
 use crate::core::jobs::queue::size::Size;
 use crate::model::codec::Writer;
 use crate::model::operation::Timing;
 use crate::model::operation::work::{Released, Settings, Texts};
-use crate::model::types::Level;
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::core::jobs::queue) struct WorkState {
@@ -281,13 +281,10 @@ impl WorkState {
 
     /// An item is served: it takes its share of the rate, and its turn. A group has taken that with the lease.
     pub(super) fn serve(&mut self, payer: Payer, lease: Option<u64>, now: Now) {
-        let lease = lease.filter(|_| now.level >= Level::V0_6);
-        let counts = !matches!(payer, Payer::Notice);
-        // An upgrade forgives no debt: both rules hold until it is paid.
-        if counts && (now.level < Level::V0_4 || self.debt.owed > 0) {
-            self.debt.charge(self.settings.max_per_period, now.clock);
-        }
-        if counts && now.level >= Level::V0_4 {
+        let lease = lease.filter(|_| !has_anonymous_slots(now.level));
+        if !matches!(payer, Payer::Notice)
+            && !self.debt.serve_frozen(self.settings.max_per_period, now)
+        {
             self.slots.take(Rate::of_queue(&self.settings), now.clock, lease);
         }
         match payer {
@@ -352,7 +349,7 @@ impl WorkState {
             let fresh = end_of(clock, record.seconds);
             let is_recent =
                 matches!(record.state, ItemState::Leased { until, .. } if until == fresh);
-            if delay > 0 && is_recent && now.level >= Level::V0_6 {
+            if delay > 0 && is_recent {
                 self.slots.give_back_whole(clock, lease);
             }
             self.give_back_slots(group, lease);
@@ -422,7 +419,7 @@ impl WorkState {
         id: u64,
         now: Now,
     ) {
-        self.change(ready, id, |record| record.error = record.error.after_expiry(now.level));
+        self.change(ready, id, |record| record.error = record.error.after_expiry());
         self.bury(ready, id, now);
     }
 

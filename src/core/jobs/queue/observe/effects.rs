@@ -4,7 +4,6 @@ use crate::core::jobs::queue::digest::Digest;
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::{Item, JobReply};
 use crate::model::operation::{Answer, Executed, Reply};
-use crate::model::types::Level;
 
 impl Queues {
     /// Extends the hash `before` by the operation that was just executed: by its response, and by the totals that it left.
@@ -58,6 +57,6 @@ fn add_reply(digest: &mut Digest, reply: &JobReply) {
     for Item { id, lease, attempts, content, .. } in reply.handed_out() {
         add(digest, &[*id, *lease, (*attempts).into()]);
         // A long body is still a stub here, wherever it lies.
-        digest.add_long(content.bytes(), Level::V0_3);
+        digest.add_hash_of(content.bytes());
     }
 }

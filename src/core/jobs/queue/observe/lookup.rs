@@ -8,7 +8,6 @@ use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::QueueId;
 use crate::model::operation::work::JobReply;
 use crate::model::operation::{Name, integer};
-use crate::model::types::Level;
 
 /// What a replica knows of a queue's id, or of a lease.
 #[derive(Clone, Copy, Debug)]
@@ -51,12 +50,6 @@ impl Queues {
     pub(crate) fn leases_of_tries(&self, ids: &[u64]) -> Vec<u64> {
         let leases = ids.iter().flat_map(|id| self.tries.leases_of(*id));
         leases.filter(|lease| !self.is_lost(*lease)).collect()
-    }
-
-    /// Whether a queue lets only its readers start children in it. 0.6.0 has that setting, and it holds until results are private.
-    pub(crate) fn has_private_results(&self, name: &str) -> bool {
-        self.level < Level::V0_7
-            && self.named_queue(name).is_ok_and(|(_, queue)| queue.settings().private_results)
     }
 
     /// A page of up to `most` queues that match a pattern, begin with `prefix` and come after `after`. It visits no other

@@ -19,6 +19,7 @@
 //! lookup   the queue of an id or a lease, and the leases of a try
 //! on_disk  what the state takes in a snapshot, and the limit that follows from a disk
 //! effects  the running hash of what operations did
+//! frozen   what only a held upgrade asks
 //! ```
 
 pub(super) mod configured;
@@ -26,6 +27,7 @@ mod demand;
 mod effects;
 pub(super) mod facts;
 mod find;
+mod frozen;
 mod held;
 pub(super) mod holders;
 pub(super) mod job;

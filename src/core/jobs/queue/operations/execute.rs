@@ -91,7 +91,7 @@ impl Queues {
         match &**work {
             JobOp::Push { queue, items } => {
                 digest.add_bytes(queue.as_bytes());
-                items.iter().for_each(|item| digest.add_long(item.body(), Level::V0_3));
+                items.iter().for_each(|item| digest.add_hash_of(item.body()));
             }
             JobOp::Signal { queue, by, signal } => {
                 let id = if let By::Id(id) = by { *id } else { 0 };
@@ -159,6 +159,7 @@ impl Queues {
         let Terms { timing, try_id, exceeds_limits, .. } = terms;
         let leeway = Leeway::of(!work.leases().is_empty(), exceeds_limits, self.level);
         match work {
+            _ if let Some(reply) = self.work_frozen(work) => reply,
             JobOp::Push { .. } | JobOp::Commit { .. } => {
                 self.store(work.leases(), work.batches(), leeway)
             }
@@ -205,10 +206,6 @@ impl Queues {
                 self.list_items(id, *state, *after, *most)
             }
             JobOp::Remove { queue, which } => self.remove(queue, which),
-            JobOp::Retry { queue, ids } if self.is_frozen() => self.retry_frozen(queue, ids),
-            JobOp::Change { queue, action, selection } if self.is_frozen() => {
-                self.change_items_frozen(queue, *action, selection)
-            }
             JobOp::Retry { queue, ids } => self.retry(queue, ids),
             JobOp::Change { queue, action, selection } => {
                 self.change_items(queue, *action, selection)
@@ -251,14 +248,7 @@ impl Queues {
             InternalOp::InUse { queue } => self.note_use(*queue),
             InternalOp::Compare(_) => {}
             InternalOp::Identify { id, now } => self.identify(*id, *now),
-            InternalOp::Raise { level } => {
-                let was_frozen = self.is_frozen();
-                self.level = self.level.max(*level);
-                self.limit_answers();
-                if was_frozen && !self.is_frozen() {
-                    self.hand_over();
-                }
-            }
+            InternalOp::Raise { level } => self.raise_frozen(*level),
             InternalOp::Limit { memory } => {
                 self.level = self.level.max(Level::V0_3);
                 self.budget.memory = Some(*memory);

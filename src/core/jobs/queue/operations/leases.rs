@@ -1,6 +1,7 @@
 //! What happens to items after their push: they are handed out on leases, and done.
 
-use crate::core::jobs::queue::items::Lease;
+use crate::core::jobs::queue::frozen::has_anonymous_slots;
+use crate::core::jobs::queue::items::{Lease, StoredQueue};
 use crate::core::jobs::queue::state::Queues;
 use crate::core::jobs::queue::state::totals::Shared;
 use crate::core::planted::{planted, planted_panic};
@@ -10,7 +11,6 @@ use crate::model::operation::work::{
     Cause, Content, Item, JobReply, Link, ReceiveExtras, Released, State,
 };
 use crate::model::operation::{QueueId, Rejection, Timing};
-use crate::model::types::Level;
 
 /// The leases of one receive take less than so many bytes. With that much room, they need not be counted one by one.
 const ANY_BATCH: u64 = 1 << 20;
@@ -51,14 +51,20 @@ impl Queues {
                     {
                         Some(Some(record)) => {
                             shared.bodies.leave(record.value.stub());
-                            let key = shared.is_frozen.then(|| queue.superseding_key(&record));
-                            keys.extend(key.flatten().map(|key| (item, key)));
+                            if shared.is_frozen {
+                                keys.extend(
+                                    queue.note_ack_frozen(&record, now).map(|key| (item, key)),
+                                );
+                            }
                             let mailbox = record.saved().and_then(|it| it.mailbox.as_deref());
                             unread += mailbox.map_or(0, |it| it.signals.len() as u64);
                             done += 1;
                         }
                         _ => {
-                            queue.note_late_report(item, now.clock, shared);
+                            match shared.is_frozen {
+                                true => queue.note_late_report_frozen(item, now.clock, shared),
+                                false => queue.note_late_report(item),
+                            }
                             lost |= 1 << place;
                         }
                     }
@@ -75,7 +81,7 @@ impl Queues {
                 continue;
             };
             self.steps = steps + looked;
-            keys.iter().for_each(|(item, key)| self.supersede(id, *item, key));
+            keys.iter().for_each(|(item, key)| self.supersede_frozen(id, *item, key));
             if done > 0 {
                 self.note(id, |events| {
                     events.done += done;
@@ -224,45 +230,51 @@ impl Queues {
         error: &str,
     ) -> u128 {
         self.each_lease(leases, |state, lease, (id, item)| {
+            if state.is_frozen() {
+                return state.release_frozen((id, item), lease, (as_what, timing), error);
+            }
+            let job = Link { queue: id, id: item };
+            let how @ (as_what, _) = state.limit_stall(job, lease, (as_what, timing), error);
             let (now, room) = (state.now(), state.admission().room_for_notes());
-            let (as_what, timing) =
-                state.limit_stall(Link { queue: id, id: item }, lease, (as_what, timing), error);
-            let has_failed = as_what.is_failure();
-            // A worker that stops must not end a healthy flow.
-            let can_go =
-                now.level >= Level::V0_6 && (has_failed || matches!(as_what, Released::Snoozed(_)));
-            let awaits_turn =
-                matches!(as_what, Released::Snoozed(1..)) && state.admission().has_many_flows();
-            let released = state.change(id, |queue, shared| {
-                queue.note_late_report(item, now.clock, shared);
-                let kind = if has_failed { EventKind::Failed } else { EventKind::Released };
-                queue.end_attempt((item, kind, can_go), shared, |queue| {
-                    queue.release((item, lease), (as_what, timing), (error, room), now)
+            state.release_by((id, item), how, |queue, shared| {
+                queue.note_late_report(item);
+                queue.release((item, lease), how, (error, room), now).then(|| {
+                    shared.recorder.end_of_attempt(event_of(as_what), queue, item);
                 })
-            })?;
-            let cause = || state.queues.get(&id)?.record(item)?.cause();
-            if released && timing.is_some() && cause() == Some(Cause::Expired) {
-                state.note(id, |events| events.expired += 1);
-            }
-            if released && has_failed {
-                state.note(id, |events| events.failed += 1);
-                state.pass_on_dead(id, item);
-            } else if released {
-                if awaits_turn {
-                    state.change(id, |queue, _| {
-                        queue.with_work(|work, ready| work.keep_turn(ready, item))
-                    });
-                }
-                // It can have expired meanwhile.
-                state.try_handler(id, item);
-            }
-            released.then_some(())
+            })
         })
+    }
+
+    /// Counts the release that `release` makes. None if its lease does not count.
+    pub(super) fn release_by(
+        &mut self,
+        (id, item): (QueueId, u64),
+        (as_what, timing): (Released, Option<Timing>),
+        release: impl FnOnce(&mut StoredQueue, &mut Shared<'_>) -> Option<()>,
+    ) -> Option<()> {
+        let awaits_turn =
+            matches!(as_what, Released::Snoozed(1..)) && self.admission().has_many_flows();
+        self.change(id, release)??;
+        let cause = || self.queues.get(&id)?.record(item)?.cause();
+        if timing.is_some() && cause() == Some(Cause::Expired) {
+            self.note(id, |events| events.expired += 1);
+        }
+        if as_what.is_failure() {
+            self.note(id, |events| events.failed += 1);
+        } else if awaits_turn {
+            self.change(id, |queue, _| queue.with_work(|work, ready| work.keep_turn(ready, item)));
+        }
+        Some(())
     }
 
     /// Items were handed out to callers that are gone.
     pub(super) fn give_back(&mut self, leases: &[u64]) {
-        let as_what = if self.level < Level::V0_6 { Released::Untried } else { Released::NotBegun };
+        let as_what =
+            if has_anonymous_slots(self.level) { Released::Untried } else { Released::NotBegun };
         self.release(leases, (as_what(0), None), "");
     }
+}
+
+pub(super) fn event_of(release: Released) -> EventKind {
+    if release.is_failure() { EventKind::Failed } else { EventKind::Released }
 }

@@ -10,7 +10,6 @@ use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::limits::{MAX_IDS, MAX_TOUCHED};
 use crate::model::operation::work::{Cause, Link, Source, State};
 use crate::model::operation::{QueueId, Rejection};
-use crate::model::types::Level;
 
 impl Queues {
     /// An item moves to its queue's dead queue, if it is dead of a failure. It can have to wait for that.
@@ -18,6 +17,10 @@ impl Queues {
         if self.could_overtake(id, item) && self.dead_letter(id, item).is_some() {
             return self.set_waiting(id, item, true);
         }
+        self.send_letter_or_wait(id, item);
+    }
+
+    pub(super) fn send_letter_or_wait(&mut self, id: QueueId, item: u64) {
         let sent = self.send_letter(id, item);
         if matches!(sent, Some(Err(Rejection::BytesFull { .. })))
             && self.admission().has_overdraft()
@@ -47,7 +50,7 @@ impl Queues {
                 .is_some_and(|it| it.owes_handler())
             {
                 match self.is_frozen() {
-                    true => self.pass_on_dead(id, item),
+                    true => self.pass_on_dead_frozen(id, item),
                     false => self.advance(Link { queue: id, id: item }),
                 }
                 if self.queues.get(&id).and_then(|it| it.letter_from(item)) == Some(item) {
@@ -68,8 +71,7 @@ impl Queues {
     /// index by group. With `keep_dead`, the item could be removed while it waits, which is worse than a wrong order.
     fn could_overtake(&self, id: QueueId, item: u64) -> bool {
         let Some(queue) = self.queues.get(&id) else { return false };
-        self.level >= Level::V0_5
-            && queue.settings().max_leased_per_group == 1
+        queue.settings().max_leased_per_group == 1
             && queue.settings().keep_dead == 0
             && queue.texts().is_some_and(|it| it.dead_queue.is_some())
             && queue

@@ -59,7 +59,7 @@ impl Queues {
         let (id, queue) = self.named_queue(name)?;
         let ids = match which {
             Which::Ids(ids) => return self.remove_by_id(id, ids),
-            Which::State(state) => queue.first_in(*state, self.level),
+            Which::State(state) => queue.first_in(*state),
             Which::Key(key) => queue.with_key(key),
         };
         Ok(changed(self.remove_jobs(id, &ids, Leaving::Purged)))
@@ -122,9 +122,7 @@ impl Queues {
         scope: Option<&str>,
     ) -> Result<JobReply, Rejection> {
         let (_, queue) = self.named_queue(name)?;
-        let status =
-            if self.is_frozen() { StoredQueue::key_status_frozen } else { StoredQueue::key_status };
-        Ok(JobReply::Key(status(queue, &Key::new(key, scope), self.clock)))
+        Ok(JobReply::Key(queue.key_status(&Key::new(key, scope), self.clock)))
     }
 
     pub(super) fn free_key(
@@ -135,15 +133,16 @@ impl Queues {
     ) -> Result<JobReply, Rejection> {
         let (id, _) = self.named_queue(name)?;
         let key = Key::new(key, scope);
-        match self.is_frozen() {
-            true => self.forget_successor(id, &key),
-            false => self.free_outdated(id, &key),
-        }
+        self.free_outdated(id, &key);
+        Ok(self.free_kept_key(id, &key))
+    }
+
+    pub(super) fn free_kept_key(&mut self, id: QueueId, key: &Key) -> JobReply {
         let freed =
-            self.change(id, |queue, _| queue.with_work(|work, _| work.indexes.free_key(&key)));
+            self.change(id, |queue, _| queue.with_work(|work, _| work.indexes.free_key(key)));
         let freed = freed.flatten().unwrap_or(0);
         self.steps += freed.saturating_sub(1) as u64;
-        Ok(changed(freed))
+        changed(freed)
     }
 
     pub(super) fn free_oldest_keys(&mut self, name: &str) -> Result<JobReply, Rejection> {

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use super::manage::changed;
 use crate::core::jobs::queue::admission::arrivals::Load;
+use crate::core::jobs::queue::frozen::has_no_homes;
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::details::Details;
 use crate::core::jobs::queue::items::groups::Groups;
@@ -21,7 +22,6 @@ use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::job_event::EventKind;
 use crate::model::operation::work::{Handled, Home, JobReply, Link, Past, State, StateSet, Way};
 use crate::model::operation::{Name, QueueId, Rejection};
-use crate::model::types::Level;
 
 /// How many staying items a page of dead letters can pass. That bounds its time on the replication thread.
 const MOST_PASSED: usize = 20_000;
@@ -31,7 +31,7 @@ type Leaving<'a> = (u64, Cow<'a, ItemRecord>);
 
 /// An item that is about to move.
 pub(super) struct Moving {
-    id: u64,
+    pub(super) id: u64,
     /// What its queue no longer counts afterwards.
     freed: Size,
     /// A stub does not have the name, and its queue can forget it when the item leaves.
@@ -66,6 +66,14 @@ impl Moving {
             arriving,
         })
     }
+
+    /// An item that is useless when late is so in any queue. None if it is about to die: a receive that is on its way to the other
+    /// queue would not wait for that.
+    pub(super) fn keeping_expiry_of(mut self, record: &ItemRecord, now: u64) -> Option<Self> {
+        let expires = record.details.as_ref().and_then(|it| it.expires);
+        self.arriving.details.iter_mut().for_each(|details| details.expires = expires);
+        expires.is_none_or(|time| time > now).then_some(self)
+    }
 }
 
 impl StoredQueue {
@@ -84,7 +92,7 @@ impl StoredQueue {
     }
 
     /// Puts the items of each group into the group's order. Leaves out a group if an item that has begun would stay behind.
-    fn in_order<'a>(&self, items: Vec<Leaving<'a>>) -> Vec<Leaving<'a>> {
+    pub(super) fn in_order<'a>(&self, items: Vec<Leaving<'a>>) -> Vec<Leaving<'a>> {
         let Some(groups) = self.ordered_groups() else { return items };
         let (mut lines, mut ordered) =
             (BTreeMap::<_, (Vec<usize>, Vec<Leaving<'a>>)>::new(), BTreeMap::new());
@@ -170,91 +178,80 @@ impl Queues {
         move_time: u64,
         (is_trusted, way): (bool, Way),
     ) -> Result<JobReply, Rejection> {
-        let (id, queue) = self.named_queue(name)?;
-        let to = to.map(|to| self.find(to).ok_or(Rejection::NameNotFound)).transpose()?;
-        let Some(to) = to.filter(|to| *to != id) else { return Ok(changed(0)) };
-        let past = || Past { move_time, ..Past::default() };
-        let keeps_order = self.level >= Level::V0_5;
-        let can_move = |state| state == State::Ready || state == State::Delayed && keeps_order;
-        let verdicts = self.judge_letters([id, to], items, way);
-        let skipped = match self.is_frozen() {
-            true => self.duplicate_letters(queue, to, items),
-            false => verdicts.iter().filter(|(_, it)| it.is_err()).map(|(item, _)| *item).collect(),
-        };
-        let records = items.iter().filter(|item| !skipped.contains(item));
-        let records = records.filter_map(|item| Some((*item, queue.any_record(*item)?)));
-        let is_free = |it: &ItemRecord| {
-            // A handler stays with its job. Only release 0.6.0 has made letters of any, and those can go back.
-            let may_go = is_trusted && self.is_frozen();
-            !it.is_tied() && !it.is_dead() && !it.must_stay() && self.may_arrive(it, to, may_go)
-        };
-        let leaving: Vec<_> =
-            records.filter(|(_, it)| can_move(it.state()) && is_free(it)).collect();
-        let leaving = if keeps_order { queue.in_order(leaving) } else { leaving };
-        // A move back is a retry. This gives the id with which a letter died, and whether it must wait for a handler.
-        let returns = |letter: &ItemRecord| {
-            let source = letter.source().filter(|it| self.find(&it.queue) == Some(to))?;
-            Some((source.id, self.has_live_handler(to, source.id, letter)))
-        };
-        let revived: BTreeSet<u64> = leaving
-            .iter()
-            .filter_map(|(_, it)| returns(it))
-            .filter_map(|(died_as, waits)| (!waits).then_some(died_as))
-            .collect();
-        let is_outdated = |it: &ItemRecord| {
-            let failure = it.failure().filter(|it| self.find(&it.queue) == Some(to));
-            failure.is_some_and(|its| it.is_outdated_handler() || revived.contains(&its.id))
-        };
-        let moving =
-            leaving.iter().filter(|(_, it)| !is_outdated(it)).filter_map(|(item, record)| {
-                let mut moving = Moving::of(queue, *item, record, past())?;
-                self.vouch_for(&mut moving, record, [id, to], is_trusted);
-                match verdicts.get(item) {
-                    Some(Ok(start)) => {
-                        moving.arriving.return_as(record.first_id(*item), *start, way)
-                    }
-                    // That id is one of another queue.
-                    _ => moving.arriving.change_life(|life| life.first_id = 0),
-                }
-                if let Some((died_as, true)) = returns(record) {
-                    let until = self.queues.get(&to)?.next_look(self.clock);
-                    moving.arriving.hold_behind_handler(died_as, until);
-                }
-                // An item that is useless when late is so in any queue. A dead letter has no expiry left to keep.
-                if self.level >= Level::V0_5
-                    && let Some(details) = &mut moving.arriving.details
-                {
-                    details.expires = record.details.as_ref().and_then(|it| it.expires);
-                    // It is about to die here. A receive that is on its way to the other queue would not wait for that.
-                    if details.expires.is_some_and(|time| time <= move_time) {
-                        return None;
-                    }
-                }
-                Some(moving)
-            });
-        let mut moving: Vec<_> = moving.collect();
-        let (handlers, mut dead): (Vec<_>, Vec<_>) = items
-            .iter()
-            .filter(|_| is_trusted && !self.is_frozen())
-            .filter_map(|it| Some((*it, self.unhandled_job(*it, [id, to], move_time)?)))
-            .unzip();
+        let Some(ends @ [from, to]) = self.ends_of_move(name, to)? else { return Ok(changed(0)) };
+        let (_, queue) = self.named_queue(name)?;
+        let verdicts = self.judge_letters(ends, items, way);
+        let skipped =
+            verdicts.iter().filter(|(_, it)| it.is_err()).map(|(item, _)| *item).collect();
+        let leaving = queue.in_order(self.movable(ends, items, &skipped, false));
+        let mut moving = Vec::from_iter(leaving.iter().filter_map(|(item, record)| {
+            let mut moving = self.moved(ends, (*item, record), move_time, is_trusted)?;
+            match verdicts.get(item) {
+                Some(Ok(start)) => moving.arriving.return_as(record.first_id(*item), *start, way),
+                // That id is one of another queue.
+                _ => moving.arriving.change_life(|life| life.first_id = 0),
+            }
+            moving.keeping_expiry_of(record, move_time)
+        }));
+        let unhandled = |it: &u64| Some((*it, self.unhandled_job(*it, ends, move_time)?));
+        let (handlers, mut dead): (Vec<_>, Vec<_>) =
+            items.iter().filter(|_| is_trusted).filter_map(unhandled).unzip();
         // As for a dead letter, an error's text needs a lease of the new queue.
         (self.last_lease + 1..).zip(&mut dead).for_each(|(lease, it)| it.arriving.lease = lease);
         moving.extend(dead);
-        let count = moving.len();
-        self.steps += (items.len() - count) as u64;
-        if count > 0 {
-            let handled =
-                Vec::from_iter(moving.iter().filter_map(|it| Some(it.arriving.failure()?.id)));
-            self.transfer([id, to], moving)?;
-            if !handlers.is_empty() {
-                self.last_lease += handlers.len() as u64;
-                self.remove_items(id, &handlers, EventKind::Removed);
-            }
-            handled.into_iter().for_each(|job| self.advance(Link { queue: to, id: job }));
-            revived.into_iter().for_each(|died_as| self.outdate_handlers(to, died_as));
+        self.steps += (items.len() - moving.len()) as u64;
+        let count = self.transfer_frozen([from, to], moving)?;
+        if !handlers.is_empty() {
+            self.last_lease += handlers.len() as u64;
+            self.remove_items(from, &handlers, EventKind::Removed);
         }
         Ok(changed(count).except(skipped.len()))
+    }
+
+    /// The two queues of a move. None unless it has two.
+    pub(super) fn ends_of_move(
+        &self,
+        from: &str,
+        to: Option<&str>,
+    ) -> Result<Option<[QueueId; 2]>, Rejection> {
+        let find = |name| self.find(name).ok_or(Rejection::NameNotFound);
+        let (from, to) = (find(from)?, to.map(find).transpose()?);
+        Ok(to.filter(|to| *to != from).map(|to| [from, to]))
+    }
+
+    /// Those of these items that nothing keeps in their queue.
+    pub(super) fn movable(
+        &self,
+        [from, to]: [QueueId; 2],
+        items: &[u64],
+        skipped: &BTreeSet<u64>,
+        takes_handlers: bool,
+    ) -> Vec<Leaving<'_>> {
+        let is_free = |it: &ItemRecord| {
+            it.state() != State::Leased
+                && !it.is_tied()
+                && !it.is_dead()
+                && !it.must_stay()
+                && self.may_arrive(it, to, takes_handlers)
+        };
+        let items = items.iter().filter(|item| !skipped.contains(item));
+        let records =
+            items.filter_map(|item| Some((*item, self.queues.get(&from)?.any_record(*item)?)));
+        records.filter(|(_, it)| is_free(it)).collect()
+    }
+
+    /// An item that a caller moves at this time.
+    pub(super) fn moved(
+        &self,
+        ends @ [from, _]: [QueueId; 2],
+        (id, record): (u64, &ItemRecord),
+        move_time: u64,
+        is_trusted: bool,
+    ) -> Option<Moving> {
+        let past = Past { move_time, ..Past::default() };
+        let mut moving = Moving::of(self.queues.get(&from)?, id, record, past)?;
+        self.vouch_for(&mut moving, record, ends, is_trusted);
+        Some(moving)
     }
 
     /// A handler stays with its job, so its move is that of the job, which then gets its handler in the other queue. Otherwise
@@ -275,9 +272,7 @@ impl Queues {
         let is_owed = queue.live_handler(job) == Some(handler) && record.stop_end().is_none();
         (is_known && is_owed && record.life().retry.is_none()).then_some(())?;
 
-        let mut moving =
-            Moving::of(queue, job, &record, Past { move_time: time, ..Past::default() })?;
-        self.vouch_for(&mut moving, &record, [from, to], true);
+        let mut moving = self.moved([from, to], (job, &record), time, true)?;
         let dead = &mut moving.arriving;
         (dead.state, dead.error, dead.attempts) =
             (record.state, record.error.clone(), record.attempts);
@@ -302,7 +297,7 @@ impl Queues {
         [from, to]: [QueueId; 2],
         is_trusted: bool,
     ) {
-        let Some(saved) = record.saved().filter(|_| self.level >= Level::V0_6) else { return };
+        let Some(saved) = record.saved().filter(|_| !has_no_homes(self.level)) else { return };
         // What release 0.5.0 has saved in a dead letter is from its source.
         let queue = record.source().and_then(|it| self.find(&it.queue)).unwrap_or(from);
         let home = saved.home.unwrap_or(Home { queue, is_trusted: true });

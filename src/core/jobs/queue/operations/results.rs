@@ -12,7 +12,6 @@ use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::Rejection;
 use crate::model::operation::work::limits::MAX_ANSWER;
 use crate::model::operation::work::{Content, JobReply, Link, ResultPage, Whose};
-use crate::model::types::Level;
 
 /// The results of a commit by parent: each in full, and what the state keeps of it.
 pub(super) type NewResults = BTreeMap<Link, Vec<(Content, Content)>>;
@@ -66,7 +65,7 @@ impl Queues {
             }
             // Its reader needs a permission on the child's queue, which may be gone by then.
             let result = match self.queues.get(&child.queue) {
-                Some(source) if child.queue != parent.queue && self.level >= Level::V0_7 => {
+                Some(source) if child.queue != parent.queue && !self.is_frozen() => {
                     result.with_source(&source.name.to_string())
                 }
                 _ => result.clone(),

@@ -4,16 +4,17 @@ use super::new_items::Target;
 use super::store::{Plan, Refusal};
 use crate::core::jobs::queue::admission::arrivals::{Beside, Leeway};
 use crate::core::jobs::queue::admission::flows::{Spawner, Stage};
+use crate::core::jobs::queue::frozen::has_no_homes;
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::error::Error;
-use crate::core::jobs::queue::items::item_record::{ItemRecord, ItemState};
+use crate::core::jobs::queue::items::item_record::ItemRecord;
 use crate::core::jobs::queue::size::Size;
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::Rejection;
 use crate::model::operation::work::job_event::EventKind;
 use crate::model::operation::work::limits::MAX_TOUCHED;
 use crate::model::operation::work::{Children, Content, JobReply, Link, Save, Saved};
-use crate::model::types::{Level, Stub};
+use crate::model::types::Stub;
 
 const LOST: Rejection = Rejection::LeaseLost { place: 0 };
 
@@ -63,7 +64,7 @@ impl Queues {
         let mut after = before.cloned().unwrap_or_default();
         // Progress and a wait for children forge nothing, so a dead letter can still take its checkpoint home.
         let writes = checkpoint.is_some() || !save.children.is_empty() || save.uses_signals();
-        if self.level >= Level::V0_6 && (writes || before.is_none()) {
+        if (writes || before.is_none()) && !has_no_homes(self.level) {
             after.settle_in(job.queue);
         }
         after.archive = after.archive.with(&pieces).ok_or(Rejection::ArchiveFull)?;
@@ -113,8 +114,10 @@ impl Queues {
             queue.with_work(|work, ready| {
                 work.change(ready, job.id, |record| {
                     keep(record, save, &after);
-                    if !shared.is_frozen {
-                        note_progress(record, save);
+                    if shared.is_frozen {
+                        record.note_save_frozen()
+                    } else {
+                        note_progress(record, save)
                     }
                 });
                 work.flows.get_or_insert_default().drop_results(job.id, dropped);
@@ -138,17 +141,16 @@ impl Queues {
     }
 
     fn begin_wait(&mut self, job @ Link { queue, id }: Link, saved: &Saved) {
+        if self.is_frozen() {
+            return self.begin_wait_frozen(job, saved);
+        }
         let now = self.now();
-        self.skip_overlapping_firing(job);
         self.change(queue, |queue, shared| {
-            queue.end_attempt((id, EventKind::Saved, now.level >= Level::V0_6), shared, |queue| {
-                queue.with_work(|work, ready| work.wait(ready, id, saved, now)).is_some()
-            });
+            queue.with_work(|work, ready| work.wait(ready, id, saved, now));
+            shared.recorder.end_of_attempt(EventKind::Saved, queue, id);
             // Afterwards, because the event has the attempt.
-            queue.with_work(|work, ready| work.change(ready, id, |record| record.attempts = 0));
+            queue.change_record(id, |record| record.attempts = 0);
         });
-        // It can have expired meanwhile.
-        self.try_handler(queue, id);
     }
 }
 
@@ -189,10 +191,6 @@ fn saved_by(save: &Save, checkpoint: Option<Content>, mut before: Saved) -> Save
 fn keep(record: &mut ItemRecord, save: &Save, saved: &Saved) {
     if save.finished_step {
         (record.attempts, record.error) = (record.attempts.min(1), Error::None);
-    }
-    // No later version replaces a parent.
-    if let ItemState::Leased { is_outdated, .. } = &mut record.state {
-        *is_outdated &= saved.children.is_none();
     }
     // The wait begins after the children have come. A job whose lease has ended would leave its group at once, and the group
     // would lose its turn.

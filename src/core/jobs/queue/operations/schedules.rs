@@ -3,6 +3,7 @@
 use std::iter::once;
 
 use super::new_items::Target;
+use crate::core::jobs::queue::frozen::counts_no_skips;
 use crate::core::jobs::queue::items::scopes::Key;
 use crate::core::jobs::queue::size::Size;
 use crate::core::jobs::queue::state::Queues;
@@ -11,7 +12,6 @@ use crate::core::planted::planted;
 use crate::model::operation::work::limits::{MAX_ANSWER, MAX_SCHEDULES};
 use crate::model::operation::work::{Content, ItemOptions, JobReply, Occurrence, Schedule, Skips};
 use crate::model::operation::{Name, QueueId, Rejection, Resource, prefix_of};
-use crate::model::types::Level;
 
 /// How long a schedule waits after its item was refused, in milliseconds.
 const TRY_AGAIN: u64 = 60_000;
@@ -98,11 +98,11 @@ impl Queues {
                 Some(Ok(outcome)) if outcome.ids.skipped == 0 => {
                     self.note(id, |events| events.fired += 1)
                 }
-                _ if self.level >= Level::V0_4 => {
+                _ if counts_no_skips(self.level) => {}
+                _ => {
                     let (count, last_pushed) = (schedule.skips.count + 1, schedule.last_pushed());
                     schedule.skips = Skips { count, last: at, last_pushed };
                 }
-                _ => {}
             }
         }
         self.schedules.put(

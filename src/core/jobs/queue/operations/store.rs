@@ -10,6 +10,7 @@ use super::test_server::follow_test_clock;
 use crate::core::jobs::queue::admission::arrivals::{Beside, Commit, Leeway, Load};
 use crate::core::jobs::queue::admission::quotas::Arrival;
 use crate::core::jobs::queue::bodies::Bodies;
+use crate::core::jobs::queue::frozen::{marks_no_versions, prepays_nothing};
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::flows::{Fate, Shift};
 use crate::core::jobs::queue::items::kept_keys::Kept;
@@ -176,14 +177,14 @@ impl Queues {
         for (id, key) in plan.iter().flat_map(|batch| batch.new.keys_taken_over()) {
             self.change(id, |queue, _| queue.with_work(|work, _| work.indexes.free_key(&key)));
         }
-        for (queue, item) in replaced {
-            self.remove_items(queue, &[item], EventKind::Replaced);
-        }
-        for (queue, version) in plan.iter().flat_map(|batch| batch.new.versions()) {
-            match self.is_frozen() {
-                true => self.outdate(queue, version),
-                false => self.end_versions(queue, version),
+        let versions = plan.iter().flat_map(|batch| batch.new.versions());
+        if self.is_frozen() {
+            self.end_versions_frozen(&replaced, versions);
+        } else {
+            for (queue, item) in replaced {
+                self.remove_items(queue, &[item], EventKind::Replaced);
             }
+            versions.for_each(|(queue, version)| self.end_versions(queue, version));
         }
         let (mut outcome, mut skipped) = (Outcome::default(), Vec::new());
         let items =
@@ -217,7 +218,8 @@ impl Queues {
         if !self.admission().keeps_stubs() || self.is_test() {
             return pushed.clone();
         }
-        let kept = Bodies::reduce(pushed, *last_body + 1, self.level);
+        let kept = self.reduce_frozen(pushed, *last_body + 1);
+        let kept = kept.unwrap_or_else(|| Bodies::reduce(pushed, *last_body + 1));
         *last_body += u64::from(kept.stub().is_some());
         kept
     }
@@ -341,7 +343,7 @@ impl Queues {
         let id = id.unwrap_or_else(|| self.make(Name::from(new.target.name)));
         self.note(id, |events| events.pushed += load.items);
         let (how, now) = ((self.least_id, self.admission().saves_runs()), self.now());
-        let (is_of_0_6, parent) = (self.level >= Level::V0_6, new.target.parent);
+        let parent = new.target.parent;
         let first = self.change(id, |queue, shared| {
             let items = new.items.into_iter().filter(|item| !item.is_skipped());
             let ids = items.zip(kept).map(|(mut item, mut kept)| {
@@ -362,18 +364,18 @@ impl Queues {
                 if let Some(window) = item.keeping.filter(|it| it.is_window)
                     && let Some((key, replaces)) = item.key()
                 {
-                    let (tick, replaces) = (window.tick(now.clock), replaces && is_of_0_6);
-                    queue.keep(Kept { key, tick, id, replaces });
+                    let replaces = replaces && !marks_no_versions(now.level);
+                    queue.keep(Kept { key, tick: window.tick(now.clock), id, replaces });
                 }
                 if let Some(parent) = new.target.parent {
                     let (details, _) = item.options.get_or_insert_default();
                     let flow = details.flow.get_or_insert_default();
-                    (flow.parent, flow.is_prepaid) = (Some(parent), is_of_0_6);
+                    (flow.parent, flow.is_prepaid) = (Some(parent), !prepays_nothing(now.level));
                 }
                 let can_follow = item.options.as_ref().is_some_and(|(it, _)| it.key.is_some());
                 let id = queue.push_content(kept, item.options, how);
                 if can_follow && now.is_frozen() {
-                    queue.with_work(|work, ready| work.hold_behind_flow(ready, id, now));
+                    queue.note_push_frozen(id, now);
                 }
                 if let Verdict::Fails(holder) = item.verdict {
                     queue.fail_for_key(id, holder, now.clock, shared);
@@ -391,7 +393,7 @@ impl Queues {
 
 /// What so many new items of a queue take more as children.
 fn size_of_links(queue: Option<&StoredQueue>, parent: Link, count: u64, level: Level) -> Size {
-    let prepaid = if level >= Level::V0_6 { Size::PREPAID } else { Size::default() };
+    let prepaid = if prepays_nothing(level) { Size::default() } else { Size::PREPAID };
     let is_first = queue.is_none_or(|queue| !queue.has_child_of(parent));
     (0..count).map(|_| Size::of_link(parent) + prepaid).sum::<Size>()
         + Size::of_parents(is_first.into())

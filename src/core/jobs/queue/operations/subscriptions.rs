@@ -7,7 +7,6 @@ use crate::model::operation::work::{
     JobReply, SettingChanges, Subscription, TextChanges, TopicPattern,
 };
 use crate::model::operation::{Name, QueueId, Rejection, Resource, prefix_of};
-use crate::model::types::Level;
 
 impl Queues {
     pub(super) fn subscribe(
@@ -16,21 +15,39 @@ impl Queues {
         pattern: &TopicPattern,
         lossy: bool,
     ) -> Result<JobReply, Rejection> {
-        let id = self.find(queue);
-        if id.is_none_or(|id| !self.subscriptions.has(id, pattern)) {
-            let (held, total) =
-                ((prefix_of(queue), Resource::Subscriptions), self.subscriptions.len() as u64);
-            if !self.admission().counts_fit(held, [total, 1], MAX_SUBSCRIPTIONS as u64) {
-                return Err(Rejection::SubscriptionsFull);
-            }
-            self.admission().admit_to(Size::of_subscription(pattern), (id, queue))?;
-            // SQS clients take it for a FIFO queue by its name, and publishers never pass their port.
-            // The keys of an existing queue keep their meaning.
-            if self.level >= Level::V0_5 && id.is_none() && queue.ends_with(FIFO) {
-                let window = SettingChanges { key_window: Some(FIFO_WINDOW), ..Default::default() };
-                self.set(queue, &window, &TextChanges::default())?;
-            }
+        self.admit_subscription(queue, pattern)?;
+        // SQS clients take it for a FIFO queue by its name, and publishers never pass their port.
+        // The keys of an existing queue keep their meaning.
+        if self.find(queue).is_none() && queue.ends_with(FIFO) {
+            let window = SettingChanges { key_window: Some(FIFO_WINDOW), ..Default::default() };
+            self.set(queue, &window, &TextChanges::default())?;
         }
+        self.add_subscription(queue, pattern, lossy)
+    }
+
+    pub(super) fn admit_subscription(
+        &self,
+        queue: &str,
+        pattern: &TopicPattern,
+    ) -> Result<(), Rejection> {
+        let id = self.find(queue);
+        if id.is_some_and(|id| self.subscriptions.has(id, pattern)) {
+            return Ok(());
+        }
+        let (held, total) =
+            ((prefix_of(queue), Resource::Subscriptions), self.subscriptions.len() as u64);
+        if !self.admission().counts_fit(held, [total, 1], MAX_SUBSCRIPTIONS as u64) {
+            return Err(Rejection::SubscriptionsFull);
+        }
+        self.admission().admit_to(Size::of_subscription(pattern), (id, queue))
+    }
+
+    pub(super) fn add_subscription(
+        &mut self,
+        queue: &str,
+        pattern: &TopicPattern,
+        lossy: bool,
+    ) -> Result<JobReply, Rejection> {
         let id = self.find_or_make(Name::from(queue))?;
         Ok(JobReply::Changed(
             self.change_rules(&queue.into(), |_, all| all.put(id, pattern, lossy)).into(),

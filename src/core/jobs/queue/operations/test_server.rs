@@ -93,11 +93,11 @@ impl Queues {
     /// A cancelled job has stopped at once.
     fn end_stops(&mut self) {
         for id in Vec::from_iter(self.due.iter().map(|(_, id)| *id)) {
-            self.change(id, |queue, shared| {
+            self.change(id, |queue, _| {
                 while let Some((_, job)) =
                     queue.work().and_then(|it| it.indexes.dead.first_stopping())
                 {
-                    queue.end_stop(job, shared);
+                    queue.end_stop(job);
                 }
             });
         }

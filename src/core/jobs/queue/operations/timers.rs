@@ -4,8 +4,9 @@
 //! times, times to live, waits for signals and `max_age`. Either can end the delay of a release. One operation ends at most [`MAX_TOUCHED`] things.
 //!
 //! The removal of results, kept keys, dead items and idle queues is *cleaning*. One changed setting can make millions of those overdue.
-//! So from [`Level::V0_5`] on, cleaning has a budget of its own, and the clock does not wait for it.
+//! So cleaning has a budget of its own, and the clock does not wait for it.
 
+use crate::core::jobs::queue::frozen::has_one_budget;
 use crate::core::jobs::queue::items::deadlines::End;
 use crate::core::jobs::queue::items::item_record::ItemRecord;
 use crate::core::jobs::queue::items::ready_list::ReadyList;
@@ -19,7 +20,6 @@ use crate::model::operation::work::Released;
 use crate::model::operation::work::job_event::EventKind;
 use crate::model::operation::work::limits::MAX_TOUCHED;
 use crate::model::operation::{Name, QueueId};
-use crate::model::types::Level;
 
 /// How much more one operation can do.
 struct Budget {
@@ -69,7 +69,7 @@ impl Queues {
         let other = first(&self.due, budget.ends, WorkState::next_end);
         let cleaning = first(&self.cleanings, budget.cleanings, WorkState::next_cleaning);
         let next @ (tick, id, end) = other.into_iter().chain(cleaning).min()?;
-        let (is_cleaning, is_shared) = (cleaning == Some(next), self.level < Level::V0_5);
+        let (is_cleaning, is_shared) = (cleaning == Some(next), has_one_budget(self.level));
         budget.ends -= usize::from(is_shared || !is_cleaning);
         budget.cleanings -= usize::from(is_shared || is_cleaning);
         Some((id, (tick, end)))
@@ -83,21 +83,18 @@ impl Queues {
         let now = Now { clock, ..self.now() };
         let mut budget = Budget { ends: MAX_TOUCHED, cleanings: MAX_TOUCHED };
         while let Some((id, next)) = self.next_due(clock, &mut budget) {
-            if matches!(next, (_, End::Delay(item)) if self.stays_behind_handler(id, item, clock)) {
+            if self.end_frozen(id, next, now) {
                 continue;
             }
             let Some(work) = self.queues.get(&id).and_then(StoredQueue::work) else { return };
             if let (_, End::Dead(item)) = next {
-                match self.is_frozen() {
-                    true => self.remove_dead(id, item),
-                    false => drop(self.remove_jobs(id, &[item], Leaving::KeptLongEnough)),
-                }
+                self.remove_jobs(id, &[item], Leaving::KeptLongEnough);
             } else if let (_, End::Lease(item)) = next
                 && let Some(lease) = self.lease_of_backup(id, item)
             {
                 self.release(&[lease], (Released::Untried(0), None), "");
             } else if let (_, End::Stop(item)) = next {
-                self.change(id, |queue, shared| queue.end_stop(item, shared));
+                self.change(id, |queue, _| queue.end_stop(item));
             } else if let (_, End::Result) = next {
                 // The budget has paid for the first one.
                 let sweep = |work: &mut WorkState, _: &mut ReadyList| {
@@ -117,29 +114,20 @@ impl Queues {
             } else {
                 self.change(id, |queue, shared| {
                     planted_panic("tick", &queue.name);
-                    let end = |queue: &mut StoredQueue| {
-                        queue.with_work(|work, ready| work.end(ready, next, now)).is_some()
-                    };
-                    match next {
-                        (_, End::Lease(item)) => queue.end_attempt(
-                            (item, EventKind::Failed, now.level >= Level::V0_6),
-                            shared,
-                            end,
-                        ),
-                        _ => end(queue),
+                    queue.with_work(|work, ready| work.end(ready, next, now));
+                    if let (_, End::Lease(item)) = next {
+                        shared.recorder.end_of_attempt(EventKind::Failed, queue, item);
                     }
                 });
             }
-            if let (_, End::Lease(item)) = next {
+            if let (_, End::Lease(_)) = next {
                 self.note(id, |events| events.leases_ended += 1);
-                self.pass_on_dead(id, item);
             }
         }
     }
 
     /// The calendar shows this, in milliseconds since 1970.
     pub(super) fn reach(&mut self, calendar: u64) {
-        let now = self.now();
         for _ in 0..MAX_TOUCHED {
             let Some(id) = first_until(&self.timers, calendar) else {
                 // Removals can be late, so a queue with millions of old items holds up no timer.
@@ -147,16 +135,23 @@ impl Queues {
                 self.remove_oldest(id, calendar);
                 continue;
             };
-            let ended = self.change(id, |queue, shared| {
-                let (item, event) = queue.with_work(|work, ready| work.end_timer(ready, now))??;
-                shared.recorder.of_item(event, queue, item);
-                Some((item, event))
-            });
-            if let Some((item, EventKind::Expired)) = ended.flatten() {
-                self.note(id, |events| events.expired += 1);
-                self.try_handler(id, item);
+            if self.is_frozen() {
+                self.end_timer_frozen(id);
+            } else {
+                self.end_timer(id);
             }
         }
+    }
+
+    /// Ends a queue's next time of the calendar. Gives the id of the item, if it has expired.
+    pub(super) fn end_timer(&mut self, id: QueueId) -> Option<u64> {
+        let now = self.now();
+        let expired = self.change(id, |queue, shared| {
+            let (item, event) = queue.with_work(|work, ready| work.end_timer(ready, now))??;
+            shared.recorder.of_item(event, queue, item);
+            (event == EventKind::Expired).then_some(item)
+        });
+        expired.flatten().inspect(|_| self.note(id, |events| events.expired += 1))
     }
 
     fn remove_oldest(&mut self, id: QueueId, calendar: u64) {

@@ -38,14 +38,11 @@
 //! body     10 | number | content, to the end of the part                                    last, numbers rising
 //! ```
 //!
-//! Format 2 had other queues, of labels and integers alone, and shorter counts:
-//!
-//! ```text
-//! queue     2 | id | label | integers        more    3 | further integers of the queue before
-//! ```
+//! The tags 2 and 3 are in `frozen`.
 
 mod clients;
 mod flows;
+mod frozen;
 mod group_rate;
 mod jobs;
 mod queues;
@@ -61,15 +58,14 @@ use super::items::leases::Leases;
 use super::items::value::Value;
 use super::state::Queues;
 use super::state::totals::Tally;
+use crate::core::jobs::queue::frozen::{implies_level, shares_no_bodies};
 use crate::model::codec::{MAX_VARINT_LEN, Malformed, Reader, Writer};
 use crate::model::operation::work::limits::{MAX_ERROR, MAX_NAME, MAX_SAVED};
 use crate::model::operation::work::{Content, MAX_CONTENT};
-use crate::model::operation::{Name, QueueId, with_reserve};
+use crate::model::operation::{QueueId, with_reserve};
 use crate::model::types::{Level, Stub};
 
 const COUNTS: u8 = 1;
-const OLD_QUEUE: u8 = 2;
-const OLD_MORE: u8 = 3;
 const CLIENT: u8 = 4;
 const QUEUE: u8 = 5;
 const INTEGERS: u8 = 6;
@@ -154,7 +150,7 @@ impl Queues {
         }
         writer.count(self.uploads.len());
         writer.bool(self.has_worked);
-        if self.level > Level::V0_2 {
+        if !implies_level(self.level) {
             writer.u8(self.level.0);
         }
         if let Some(memory) = self.budget.memory {
@@ -223,13 +219,8 @@ impl Queues {
     /// When it is no part, or does not follow the one before.
     pub(crate) fn take_part(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
         match reader.u8()? {
+            tag if self.take_part_frozen(tag, reader)? => {}
             COUNTS if self.last_id == 0 && self.sequence == 0 => self.take_counts(reader)?,
-            OLD_QUEUE => {
-                let (id, label) = (reader.zigzag()?, reader.zigzag()?);
-                self.add_queue(id, StoredQueue::new(Name::Label(label), 1))?;
-                self.take_old_integers(reader)?;
-            }
-            OLD_MORE => self.take_old_integers(reader)?,
             CLIENT => self.requests.add(&decode_client(reader)?)?,
             QUEUE => {
                 let id = reader.zigzag()?;
@@ -246,14 +237,14 @@ impl Queues {
             }
             RECORD => self.take_records(reader, |reader| Ok(reader.remaining()))?,
             RECORDS => self.take_records(reader, |reader| reader.count(usize::MAX))?,
-            TASK if self.level >= Level::V0_5 => self.take_task(reader)?,
-            RESULTS if self.level >= Level::V0_5 => self.take_results(reader)?,
-            DELETED_CHILDREN if self.level >= Level::V0_5 => self.take_deleted_children(reader)?,
-            GROUP_RATE if self.level >= Level::V0_5 => self.take_group_rate(reader)?,
-            AGED if !self.is_frozen() => self.take_aged(reader)?,
-            AGENDA if !self.is_frozen() => self.take_agenda(reader)?,
-            CLUSTER_ID if !self.is_frozen() => self.cluster_id = reader.varint()?,
-            RESTORED_LEASE if !self.is_frozen() => self.restored_lease = reader.varint()?,
+            TASK => self.take_task(reader)?,
+            RESULTS => self.take_results(reader)?,
+            DELETED_CHILDREN => self.take_deleted_children(reader)?,
+            GROUP_RATE => self.take_group_rate(reader)?,
+            AGED => self.take_aged(reader)?,
+            AGENDA => self.take_agenda(reader)?,
+            CLUSTER_ID => self.cluster_id = reader.varint()?,
+            RESTORED_LEASE => self.restored_lease = reader.varint()?,
             QUOTA => self.take_quota(reader)?,
             TEXTS => self.take_texts(reader)?,
             ONE_TIME => self.requests.one_time.take_part(reader, self.sequence)?,
@@ -299,7 +290,7 @@ impl Queues {
         // The dead items of a snapshot did not die now.
         self.take_events();
         let stubs = self.queues.values().flat_map(StoredQueue::stubs);
-        self.bodies.count(stubs, self.level >= Level::V0_4)
+        self.bodies.count(stubs, !shares_no_bodies(self.level))
     }
 
     fn take_counts(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
@@ -378,15 +369,6 @@ impl Queues {
         self.untold.forget_shifts();
         self.news.clear();
         filled.ok_or(Malformed("items are of no queue"))?
-    }
-
-    fn take_old_integers(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
-        self.fill_last(|_, queue, _| {
-            while !reader.is_empty() {
-                queue.push(Value::Integer(reader.zigzag()?), 1);
-            }
-            Ok(())
-        })
     }
 
     fn take_run(

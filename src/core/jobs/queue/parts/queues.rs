@@ -3,6 +3,7 @@
 use super::{
     CONTENTS, Each, FULL, INTEGERS, INTEGERS_OF_PART, MOST, RECORD, RECORDS, signed, text, unsigned,
 };
+use crate::core::jobs::queue::frozen::writes_single_records;
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::details::Details;
 use crate::core::jobs::queue::items::error::Error;
@@ -172,7 +173,7 @@ pub(super) fn encode_records<E>(
     part: &mut Vec<u8>,
     each: Each<'_, E>,
 ) -> Result<(), E> {
-    let (are_joined, mut bytes) = (level >= Level::V0_4, Vec::new());
+    let (are_joined, mut bytes) = (!writes_single_records(level), Vec::new());
     part.clear();
     for (id, record) in queue.work().into_iter().flat_map(|work| work.records.iter()) {
         let turn =

@@ -80,7 +80,8 @@ fn a_state_of_format_2_and_one_that_executed_all_agree_on_ids() {
     (0..3).for_each(|_| drop(apply(&mut executed, IntegerOp::Pop { queue: 1 })));
     apply(&mut executed, IntegerOp::Destroy { queue: 2 });
 
-    let (mut counts, mut queue) = (vec![COUNTS], vec![OLD_QUEUE]);
+    // Format 2 had this tag for a queue.
+    let (mut counts, mut queue) = (vec![COUNTS], vec![2]);
     let mut writer = Writer::new(&mut counts);
     writer.varint(executed.sequence());
     writer.zigzag(2);

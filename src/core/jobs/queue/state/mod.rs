@@ -45,6 +45,7 @@ use super::tables::subscriptions::Subscriptions;
 use super::tables::tries::Tries;
 use super::tables::untold::Untold;
 use super::tables::uploads::Uploads;
+use crate::core::jobs::queue::frozen::implies_level;
 use crate::core::jobs::tree::Tree;
 use crate::core::planted::PlantedBug;
 use crate::model::codec::Malformed;
@@ -330,7 +331,7 @@ impl Queues {
             more.into_iter().for_each(|word| digest.add(word));
             self.uploads.add_to(&mut digest);
         }
-        if self.level > Level::V0_2 {
+        if !implies_level(self.level) {
             digest.add(self.level.0.into());
         }
         if let Some(memory) = self.budget.memory {
@@ -426,7 +427,7 @@ impl Queues {
         self.steps = steps + rules;
         self.first_id = self.first_id.max(queue.ready().next_id());
         self.untold.add_deleted(id, &queue);
-        if !self.is_frozen() && queue.flows().is_some_and(|flows| !flows.saved.is_empty()) {
+        if queue.flows().is_some_and(|flows| !flows.saved.is_empty()) {
             let parents = Link { queue: id, id: 0 };
             self.agenda.pause_walk(parents, parents);
         }

@@ -26,7 +26,7 @@ pub(in crate::core::jobs::queue) struct Shared<'a> {
     pub(in crate::core::jobs::queue) recorder: &'a mut Recorder,
     /// See `Now::is_frozen`.
     pub(in crate::core::jobs::queue) is_frozen: bool,
-    level: Level,
+    pub(in crate::core::jobs::queue) level: Level,
 }
 
 impl Shared<'_> {
@@ -37,9 +37,7 @@ impl Shared<'_> {
         id: u64,
         why: EventKind,
     ) -> bool {
-        // As after a skip, another job with its key does a replaced child's work.
-        let is_skipped = why == EventKind::Replaced && self.level >= Level::V0_6;
-        self.remove_as(queue, id, why, if is_skipped { Fate::Skipped } else { Fate::Removed })
+        self.remove_as(queue, id, why, Fate::Removed)
     }
 
     /// The same. A child meets this `ending`.
@@ -122,10 +120,7 @@ impl Queues {
         let (leases, bodies, recorder) = (&mut self.leases, &mut self.bodies, &mut self.recorder);
         let changed =
             change(queue, &mut Shared { leases, bodies, recorder, is_frozen, level: self.level });
-        let news = queue.take_news();
-        if !is_frozen {
-            self.news.extend(news.into_iter().map(|it| (id, it)));
-        }
+        self.news.extend(queue.take_news().into_iter().map(|it| (id, it)));
         queue.settle_flows(&mut self.bodies, &mut |parent, shift, has| {
             self.untold.add(parent, shift);
             self.untold.note_queue(parent, id, has);

@@ -42,7 +42,7 @@ impl StoredQueue {
 
     /// How many of its jobs wait for a handler.
     pub(in crate::core::jobs::queue) fn behind_handlers(&self) -> u64 {
-        self.flows().map_or(0, |flows| flows.behind_handlers)
+        self.flows().map_or(0, |flows| flows.frozen.behind_handlers)
     }
 
     /// At which tick such a job looks again.

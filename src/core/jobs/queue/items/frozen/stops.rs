@@ -93,7 +93,7 @@ impl WorkState {
                     || it.has_live_children() && (waits || it.group().is_some())
             });
         self.change(ready, id, |record| record.error = Error::Cancelled);
-        self.bury_frozen(ready, id, now.clock, is_stopping.then_some(Stop::Plain));
+        self.bury_frozen(ready, id, now, is_stopping.then_some(Stop::Plain));
     }
 
     /// A job dies. It is over at once, and owes its handler.
@@ -101,13 +101,14 @@ impl WorkState {
         &mut self,
         ready: &mut ReadyList,
         id: u64,
-        clock: u64,
+        Now { clock, level, .. }: Now,
         stop: Option<Stop>,
     ) {
         let since = if stop.is_some() || self.settings.keep_dead > 0 { clock } else { 0 };
         let waits = self.handled_task(ready, id).is_some();
         self.change(ready, id, |record| {
             record.state = ItemState::Dead { since, waits, stop };
+            record.error.simplify_frozen(level);
             if waits {
                 record.flow_mut().owes_handler = true;
             }

@@ -6,9 +6,9 @@
 //! In the same way, a new job waits for the failure handler of an earlier one with its task and key, which could undo its work.
 //! It waits only for the first attempt: a handler that is broken, or that no worker knows, must not stop a schedule.
 
+use crate::core::jobs::queue::digest::listed_as;
 use crate::core::jobs::queue::items::Now;
 use crate::core::jobs::queue::items::error::Error;
-use crate::core::jobs::queue::items::flows::listed_as;
 use crate::core::jobs::queue::items::item_record::{ItemRecord, ItemState, end_of};
 use crate::core::jobs::queue::items::keys::Hold;
 use crate::core::jobs::queue::items::ready_list::{NO_PLACE, ReadyList};
@@ -47,12 +47,10 @@ impl WorkState {
         id: u64,
         now: Now,
     ) {
-        let Some(flows) =
-            self.flows.as_ref().filter(|_| now.is_frozen() && now.level >= Level::V0_6)
-        else {
+        let Some(flows) = self.flows.as_ref().filter(|_| now.level >= Level::V0_6) else {
             return;
         };
-        let (begun, handlers) = (flows.saved.len(), flows.key_handlers.len());
+        let (begun, handlers) = (flows.saved.len(), flows.frozen.key_handlers.len());
         let (error, ahead) = if begun > 0 && self.flow_before(id).is_some() {
             (Error::BehindFlow, begun)
         } else if handlers > 0 && self.handler_before(ready, id).is_some() {
@@ -83,7 +81,7 @@ impl WorkState {
                 *dead.key == **key && ready.tasks.is_of((id, content), &dead.task)
             })
         };
-        let handlers = self.flows.as_ref()?.key_handlers.under(&listed_as(key, 0));
+        let handlers = self.flows.as_ref()?.frozen.key_handlers.under(&listed_as(key, 0));
         let mut handlers = handlers.take(MOST_HOLDERS).map(|(inverted, ())| !inverted);
         handlers.find(|handler| self.records.get(*handler).is_some_and(|it| is_its(&it)))
     }
@@ -95,9 +93,6 @@ impl WorkState {
         key: &Key,
         now: Now,
     ) {
-        if !now.is_frozen() {
-            return;
-        }
         let waiting =
             self.indexes.keys().into_iter().flat_map(|it| it.newest_first(key, Hold::Waits));
         for id in Vec::from_iter(waiting.take(MOST_HOLDERS)).into_iter().rev() {
@@ -133,5 +128,26 @@ impl WorkState {
             .into_iter()
             .flat_map(|hold| keys.newest_first(&key, hold).take(MOST_HOLDERS));
         holders.find(|old| self.records.get(*old).is_some_and(|it| is_flow(&it)))
+    }
+}
+
+impl WorkState {
+    /// A job has begun to wait.
+    pub(in crate::core::jobs::queue) fn note_wait(
+        &mut self,
+        ready: &mut ReadyList,
+        id: u64,
+        now: Now,
+    ) {
+        if now.level < Level::V0_6 {
+            self.change(ready, id, |it| {
+                it.flow_mut().saved.get_or_insert_default().has_waited = false
+            });
+        }
+        if let Some(key) =
+            self.records.get(id).and_then(|it| it.children().and_then(|_| it.scoped_key()))
+        {
+            self.review_successors(ready, &key, now);
+        }
     }
 }

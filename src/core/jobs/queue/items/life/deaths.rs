@@ -66,7 +66,7 @@ impl WorkState {
     /// A job has failed for good, or has expired.
     pub(in crate::core::jobs::queue) fn bury(&mut self, ready: &mut ReadyList, id: u64, now: Now) {
         match now.is_frozen() {
-            true => self.bury_frozen(ready, id, now.clock, None),
+            true => self.bury_frozen(ready, id, now, None),
             false => self.end_life(ready, id, now.clock, None),
         }
     }

@@ -2,8 +2,8 @@
 
 use std::borrow::Cow;
 
+use crate::core::jobs::queue::digest::listed_as;
 use crate::core::jobs::queue::items::StoredQueue;
-use crate::core::jobs::queue::items::flows::listed_as;
 use crate::core::jobs::queue::items::item_record::{ItemRecord, ItemState};
 use crate::core::jobs::queue::items::ready_list::{NO_PLACE, ReadyList};
 use crate::core::jobs::queue::items::value::Value;

@@ -16,8 +16,7 @@ impl Queues {
         ids: &[u64],
     ) -> Result<JobReply, Rejection> {
         let (id, queue) = self.named_queue(name)?;
-        let mut ids =
-            if ids.is_empty() { queue.first_in(State::Dead, self.level) } else { ids.to_vec() };
+        let mut ids = if ids.is_empty() { queue.first_in(State::Dead) } else { ids.to_vec() };
         let skipped = self.dead_duplicates(id, &ids);
         ids.retain(|item| !skipped.contains(item));
         self.steps += skipped.len() as u64;
@@ -75,7 +74,7 @@ impl Queues {
                         outdated.iter().for_each(|item| queue.forget_handler(*item));
                         outdated.retain(|item| !queue.defer_replacement(*item));
                     });
-                    self.remove_items(id, &outdated, EventKind::Replaced);
+                    self.replace_items(id, &outdated);
                 }
                 for item in chosen {
                     // One that died earlier can be a dead letter, which the ticks pass on.

@@ -6,7 +6,6 @@ use crate::core::jobs::queue::items::stall::Stall;
 use crate::core::jobs::queue::operations::schedules::key_of;
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::QueueId;
-use crate::model::operation::work::job_event::EventKind;
 use crate::model::operation::work::{Content, ItemAction, Link, Selection, State, StateSet};
 use crate::model::types::Level;
 
@@ -82,8 +81,8 @@ impl Queues {
                 .any(|it| it.last_pushed() == time && key_of(&it.item.options()) == key)
                 .then_some(later)
         };
-        if let Some(id) = self.is_frozen().then(firing).flatten() {
-            self.remove_items(job.queue, &[id], EventKind::Replaced);
+        if let Some(id) = firing() {
+            self.replace_items(job.queue, &[id]);
         }
     }
 }

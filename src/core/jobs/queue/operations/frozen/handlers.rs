@@ -8,6 +8,7 @@ use crate::core::jobs::queue::state::Queues;
 use crate::core::planted::planted;
 use crate::model::operation::work::job_event::{EventKind, KEEP_DEAD};
 use crate::model::operation::{QueueId, Rejection};
+use crate::model::types::Level;
 
 impl Queues {
     /// Stores the handler that a job owes, if any.
@@ -47,15 +48,16 @@ impl Queues {
 
     /// The same where a refusal needs no answer: each tick tries again.
     pub(in crate::core::jobs::queue) fn try_handler(&mut self, id: QueueId, item: u64) {
-        if self.is_frozen() {
-            self.send_handler(id, item).unwrap_or_default();
-        }
+        self.send_handler(id, item).unwrap_or_default();
     }
 
     /// An attempt has failed. If the item died of that, it gets its handler, and moves to its queue's dead queue. It can have to wait for both.
-    pub(in crate::core::jobs::queue) fn pass_on_dead(&mut self, id: QueueId, item: u64) {
-        if self.is_frozen() && self.send_handler(id, item).is_ok() {
-            self.offer_letter(id, item);
+    pub(in crate::core::jobs::queue) fn pass_on_dead_frozen(&mut self, id: QueueId, item: u64) {
+        match self.send_handler(id, item) {
+            // A letter could pass an earlier one of its group.
+            Ok(()) if self.level < Level::V0_5 => self.send_letter_or_wait(id, item),
+            Ok(()) => self.offer_letter(id, item),
+            Err(_) => {}
         }
     }
 

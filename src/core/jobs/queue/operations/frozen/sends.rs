@@ -1,13 +1,37 @@
 //! What the key of a new item decides. Children and firings are sends like any other.
 
+use crate::core::jobs::queue::bodies::SHORT;
 use crate::core::jobs::queue::items::keys::Hold;
+use crate::core::jobs::queue::items::{Now, StoredQueue};
 use crate::core::jobs::queue::operations::acks::Acked;
 use crate::core::jobs::queue::operations::new_items::{NewItem, Verdict, Version};
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::QueueId;
-use crate::model::types::Level;
+use crate::model::operation::work::Content;
+use crate::model::types::{Level, Stub};
+
+impl StoredQueue {
+    /// A job with a key was stored. It can be behind a flow, or behind a failure handler.
+    pub(in crate::core::jobs::queue) fn note_push_frozen(&mut self, id: u64, now: Now) {
+        self.with_work(|work, ready| work.hold_behind_flow(ready, id, now));
+    }
+}
 
 impl Queues {
+    /// What the state keeps of a pushed content, if that is not what it keeps today. A stub had no mark of its task.
+    pub(in crate::core::jobs::queue) fn reduce_frozen(
+        &self,
+        content: &Content,
+        number: u64,
+    ) -> Option<Content> {
+        (self.level < Level::V0_5).then(|| {
+            match content.len() <= SHORT || content.integer().is_some() {
+                true => content.clone(),
+                false => content.reduced_to(Stub::of(number, content.bytes()), None),
+            }
+        })
+    }
+
     pub(in crate::core::jobs::queue) fn judge_frozen(
         &self,
         queue: Option<QueueId>,

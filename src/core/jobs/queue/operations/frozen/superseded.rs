@@ -25,7 +25,12 @@ impl StoredQueue {
 
 impl Queues {
     /// The job with this id and key is done.
-    pub(in crate::core::jobs::queue) fn supersede(&mut self, id: QueueId, done: u64, key: &Key) {
+    pub(in crate::core::jobs::queue) fn supersede_frozen(
+        &mut self,
+        id: QueueId,
+        done: u64,
+        key: &Key,
+    ) {
         self.mark_newest(id, key, |died_as, dead| {
             dead.is_superseded() || died_as < done && dead.scoped_key().as_ref() == Some(key)
         });

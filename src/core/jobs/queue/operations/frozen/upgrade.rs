@@ -5,11 +5,31 @@
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::item_record::{ItemRecord, ItemState, Stop};
 use crate::core::jobs::queue::state::Queues;
+use crate::core::jobs::queue::tables::agenda::Agenda;
 use crate::model::operation::work::{Leaving, Link};
+use crate::model::types::Level;
 
 impl Queues {
+    /// See `InternalOp::Raise`.
+    pub(in crate::core::jobs::queue) fn raise_frozen(&mut self, level: Level) {
+        let was_frozen = self.is_frozen();
+        self.level = self.level.max(level);
+        self.limit_answers();
+        if was_frozen && !self.is_frozen() {
+            self.hand_over();
+        }
+    }
+
+    /// Until then, no change of a job concerns another one later.
+    pub(in crate::core::jobs::queue) fn forget_news_frozen(&mut self) {
+        self.news.clear();
+        if !self.agenda.is_empty() {
+            self.agenda = Agenda::default();
+        }
+    }
+
     /// The level has just risen. This looks at leased jobs, handlers and the deaths that have not ended, and at no backlog.
-    pub(in crate::core::jobs::queue) fn hand_over(&mut self) {
+    fn hand_over(&mut self) {
         let unfinished = self.queues.iter().map(|(id, queue)| (*id, queue.unfinished()));
         for (queue, jobs) in Vec::from_iter(unfinished.filter(|(_, jobs)| !jobs.is_empty())) {
             self.change(queue, |queue, _| {

@@ -34,6 +34,14 @@ impl Version {
     }
 }
 
+impl Shared<'_> {
+    /// As after a skip, another job with its key does a replaced child's work.
+    fn remove_replaced(&mut self, queue: &mut StoredQueue, id: u64) -> bool {
+        let ending = if self.level >= Level::V0_6 { Fate::Skipped } else { Fate::Removed };
+        self.remove_as(queue, id, EventKind::Replaced, ending)
+    }
+}
+
 impl StoredQueue {
     /// The earlier versions that hold the key in this way, the newest first.
     pub(in crate::core::jobs::queue) fn versions_before(
@@ -66,9 +74,9 @@ impl StoredQueue {
         if !end(self) {
             return false;
         }
-        if is_outdated || can_go && self.is_overtaken(id, event) {
+        if is_outdated || can_go && shared.level >= Level::V0_6 && self.is_overtaken(id, event) {
             shared.recorder.of_item(event, self, id);
-            shared.remove(self, id, EventKind::Replaced);
+            shared.remove_replaced(self, id);
         } else {
             shared.recorder.end_of_attempt(event, self, id);
         }
@@ -82,7 +90,7 @@ impl StoredQueue {
         shared: &mut Shared<'_>,
     ) {
         match self.stop_of(id) {
-            Some(Stop::Outdated) => drop(shared.remove(self, id, EventKind::Replaced)),
+            Some(Stop::Outdated) => drop(shared.remove_replaced(self, id)),
             _ => self.set_stop(id, None),
         }
     }
@@ -126,6 +134,26 @@ impl StoredQueue {
 }
 
 impl Queues {
+    /// Removes the items that a call replaces, and outdates the others before its versions.
+    pub(in crate::core::jobs::queue) fn end_versions_frozen<'a>(
+        &mut self,
+        replaced: &[(QueueId, u64)],
+        versions: impl Iterator<Item = (QueueId, &'a Version)>,
+    ) {
+        replaced.iter().for_each(|(queue, item)| self.replace_items(*queue, &[*item]));
+        versions.for_each(|(queue, version)| self.outdate(queue, version));
+    }
+
+    pub(super) fn replace_items(&mut self, id: QueueId, items: &[u64]) {
+        let saves_runs = self.admission().saves_runs();
+        self.change(id, |queue, shared| {
+            for item in items {
+                shared.remove_replaced(queue, *item);
+            }
+            items.iter().filter(|_| saves_runs).for_each(|item| queue.dissolve_runs_beside(*item));
+        });
+    }
+
     /// Whether a version is the follow-up of an earlier one, after which a later one was pushed. It would replace that newer data.
     pub(in crate::core::jobs::queue) fn is_stale(
         &self,
@@ -170,7 +198,7 @@ impl Queues {
                 _ if queue.record(item).is_some_and(|it| it.state() == State::Dead) => {
                     shared.remove_as(queue, item, EventKind::Replaced, Fate::Removed);
                 }
-                _ => drop(shared.remove(queue, item, EventKind::Replaced)),
+                _ => drop(shared.remove_replaced(queue, item)),
             });
         }
     }

@@ -51,7 +51,7 @@ impl Queues {
     /// Tells the parents, and puts all news on the agenda. No operation ends without this: neither is in a snapshot.
     pub(in crate::core::jobs::queue) fn take_news(&mut self) {
         self.tell_parents();
-        self.note_news();
+        if self.is_frozen() { self.forget_news_frozen() } else { self.note_news() }
     }
 
     pub(super) fn note_news(&mut self) {

@@ -16,7 +16,7 @@ impl Queues {
     ) -> Result<JobReply, Rejection> {
         let (id, queue) = self.named_queue(name)?;
         let failed = || {
-            let dead = queue.first_in(State::Dead, self.level).into_iter();
+            let dead = queue.first_in(State::Dead).into_iter();
             dead.filter(|job| queue.record(*job).is_some_and(|it| it.is_dead_of_failure()))
                 .collect()
         };

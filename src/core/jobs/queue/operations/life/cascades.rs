@@ -81,7 +81,7 @@ impl Queues {
         queue: QueueId,
         ids: Range<u64>,
     ) {
-        if !self.is_frozen() && self.lead_of(parent) != Lead::GoOn {
+        if self.lead_of(parent) != Lead::GoOn {
             ids.for_each(|id| self.agenda.look_at(Link { queue, id }));
         }
     }

@@ -105,9 +105,12 @@ impl Queues {
         jobs: &[u64],
         why: Leaving,
     ) -> usize {
+        if self.is_frozen() {
+            return self.remove_jobs_frozen(id, jobs, why);
+        }
         let Some(queue) = self.queues.get(&id) else { return 0 };
         let (mut now, mut later) = (Vec::new(), Vec::new());
-        let waits = !self.is_frozen() && !planted!(in self.planted, RemoveUnsettled);
+        let waits = !planted!(in self.planted, RemoveUnsettled);
         for job in jobs {
             match waits.then(|| queue.record(*job)).flatten() {
                 Some(record) if record.life().leaves.is_some() => {}
@@ -153,11 +156,7 @@ impl Queues {
         self.close_windows(id, jobs);
         let cause = self.recorder.cause;
         self.recorder.cause = if why == Leaving::KeptLongEnough { KEEP_DEAD } else { cause };
-        let removed = if jobs.is_empty() && !self.is_frozen() {
-            0
-        } else {
-            self.remove_items(id, jobs, event)
-        };
+        let removed = if jobs.is_empty() { 0 } else { self.remove_items(id, jobs, event) };
         self.recorder.cause = cause;
         removed
     }

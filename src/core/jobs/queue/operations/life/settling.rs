@@ -9,17 +9,12 @@ use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::item_record::{ItemRecord, ItemState};
 use crate::core::jobs::queue::items::life::news::News;
 use crate::core::jobs::queue::state::Queues;
-use crate::core::jobs::queue::state::totals::Shared;
 use crate::core::planted::planted;
-use crate::model::operation::work::job_event::EventKind;
 use crate::model::operation::work::{Cause, Handled, Leaving, Life, Link, Retry};
 
 impl Queues {
     /// Takes a job as far as it can go now.
     pub(in crate::core::jobs::queue) fn advance(&mut self, job: Link) {
-        if self.is_frozen() {
-            return;
-        }
         // Its counts of children must be those of this moment.
         if self.untold.has_shift(job) {
             self.tell_parents();
@@ -115,41 +110,16 @@ impl Queues {
 }
 
 impl StoredQueue {
-    /// An attempt ends without an ack, if `end` returns true.
-    pub(in crate::core::jobs::queue) fn end_attempt(
-        &mut self,
-        how @ (id, event, _): (u64, EventKind, bool),
-        shared: &mut Shared<'_>,
-        end: impl FnOnce(&mut Self) -> bool,
-    ) -> bool {
-        if shared.is_frozen {
-            return self.end_attempt_frozen(how, shared, end);
-        }
-        end(self).then(|| shared.recorder.end_of_attempt(event, self, id)).is_some()
+    /// A cancelled job has stopped.
+    pub(in crate::core::jobs::queue) fn end_stop(&mut self, id: u64) {
+        self.set_stop(id, None);
+        self.report_news(News::Look(id));
     }
 
     /// An ack or a release names a job's last lease, which may no longer count. So that worker no longer runs the job.
-    pub(in crate::core::jobs::queue) fn note_late_report(
-        &mut self,
-        id: u64,
-        clock: u64,
-        shared: &mut Shared<'_>,
-    ) {
-        let has_stopped = match shared.is_frozen {
-            true => self.accept_late_report(id, clock),
-            false => self.stop_of(id).is_some(),
-        };
-        if has_stopped {
-            self.end_stop(id, shared);
+    pub(in crate::core::jobs::queue) fn note_late_report(&mut self, id: u64) {
+        if self.stop_of(id).is_some() {
+            self.end_stop(id);
         }
-    }
-
-    /// A cancelled job has stopped.
-    pub(in crate::core::jobs::queue) fn end_stop(&mut self, id: u64, shared: &mut Shared<'_>) {
-        if shared.is_frozen {
-            return self.end_stop_frozen(id, shared);
-        }
-        self.set_stop(id, None);
-        self.report_news(News::Look(id));
     }
 }

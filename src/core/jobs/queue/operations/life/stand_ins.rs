@@ -78,7 +78,7 @@ impl Queues {
     /// Children are about to be removed. A window that one has opened would let its successor pass for done.
     pub(super) fn close_windows(&mut self, id: QueueId, jobs: &[u64]) {
         let Some(queue) = self.queues.get(&id).filter(|it| it.flows().is_some()) else { return };
-        let Some(keys) = queue.keys().filter(|it| !it.kept.is_empty() && !self.is_frozen()) else {
+        let Some(keys) = queue.keys().filter(|it| !it.kept.is_empty()) else {
             return;
         };
         let opened = |job: &u64| {

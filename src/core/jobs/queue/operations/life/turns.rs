@@ -161,9 +161,7 @@ impl Queues {
         error: &str,
     ) -> (Released, Option<Timing>) {
         let (Released::Untried(delay) | Released::NotBegun(delay)) = as_what else { return asked };
-        if self.is_frozen()
-            || !matches!(Stall::of(error), Some(Stall::OtherCode | Stall::UnknownTask))
-        {
+        if !matches!(Stall::of(error), Some(Stall::OtherCode | Stall::UnknownTask)) {
             return asked;
         }
         let Some(record) = self.record_of(job).filter(|it| it.is_claimed_by(lease)) else {

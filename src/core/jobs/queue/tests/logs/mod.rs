@@ -15,16 +15,9 @@ use self::flips::Case;
 use self::replay::Log;
 
 /// Parts of the lines whose comparisons only matter with their later level, and why they do not with the earlier one.
-const ONE_SIDED: [(&str, &str); 9] = [
-    ("TASK if", "it only refuses a damaged snapshot"),
-    ("RESULTS if", "it only refuses a damaged snapshot"),
-    ("DELETED_CHILDREN if", "it only refuses a damaged snapshot"),
+const ONE_SIDED: [(&str, &str); 2] = [
     ("GROUP_RATE if", "it only refuses a damaged snapshot"),
-    ("bodies.count(stubs,", "it only refuses a damaged snapshot"),
-    ("let by_order", "the same ids would follow again, after all the others"),
-    ("delay > 0 && is_recent", "no operation of that level gives a job back as not begun"),
-    ("else { Released::NotBegun }", "no slot knows its lease, so none would be given back"),
-    ("(id, EventKind::Saved, now.level", "no job can wait without a live child"),
+    ("Topics came with", "it only refuses a damaged snapshot"),
 ];
 
 /// A log, and the lines that a released program gave for it.

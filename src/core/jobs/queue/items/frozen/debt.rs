@@ -2,6 +2,9 @@
 //!
 //! Two ticks' shares can meet in one second, so `slots.rs` has replaced this. It stays for the logs of that release.
 
+use crate::core::jobs::queue::items::Now;
+use crate::model::types::Level;
+
 /// What a hand-out adds. A tick pays the limit, so that many hand-outs are paid in an hour.
 const HAND_OUT: u64 = 3_600;
 
@@ -22,8 +25,15 @@ impl Debt {
         }
     }
 
-    /// An item is handed out.
-    pub(in crate::core::jobs::queue) fn charge(&mut self, rate: u32, clock: u64) {
+    /// An item is handed out. Gives whether it takes no slot. An upgrade forgives no debt: both rules hold until it is paid.
+    pub(in crate::core::jobs::queue) fn serve_frozen(&mut self, rate: u32, now: Now) -> bool {
+        if now.level < Level::V0_4 || self.owed > 0 {
+            self.charge(rate, now.clock);
+        }
+        now.level < Level::V0_4
+    }
+
+    fn charge(&mut self, rate: u32, clock: u64) {
         if rate > 0 {
             self.pay(rate, clock);
             *self = Self { owed: self.owed + HAND_OUT, at: clock };
