@@ -20,7 +20,7 @@ pub(super) struct Batch {
     /// The earliest and the latest of their stamps, in milliseconds since 1970.
     pub(super) times: [u64; 2],
     pub(super) bytes: Vec<u8>,
-    /// Their queues in their order, and the hashes of their prefixes. No file has those.
+    /// Their queues in their order, and the hashes of their prefixes.
     pub(super) prefixes: Vec<(QueueId, u64)>,
 }
 

@@ -4,6 +4,8 @@
 //! ```text
 //! inbox    events on their way from the event loop to the journal's thread
 //! store    the folder: which segments there are, and which of them must go
+//! thinning whose events go first
+//! holders  which prefixes a segment has
 //! segment  one file of events, and its index
 //! frame    the checksummed unit of both files
 //! bloom    which items a segment can have
@@ -23,6 +25,7 @@ mod census;
 mod durations;
 mod frame;
 mod hand_outs;
+mod holders;
 mod inbox;
 mod search;
 mod segment;
@@ -32,6 +35,7 @@ mod sweep;
 mod tasks;
 #[cfg(test)]
 mod tests;
+mod thinning;
 mod timeline;
 mod timings;
 mod tracebacks;
@@ -63,6 +67,8 @@ use crate::net::proto::ListEventsResponse;
 
 /// The journal's folder in a data directory.
 pub(crate) const FOLDER: &str = "journal";
+/// How often a search is made at most.
+const TRIES: u32 = 3;
 
 /// What a replica's flags say of its journal.
 #[derive(Clone, Copy, Debug)]
@@ -208,8 +214,7 @@ impl Journal {
 
     /// A page of events, up to the last that was added. Blocks.
     pub(crate) fn search(&self, search: &Search, now: u64) -> ListEventsResponse {
-        let catalog = self.flushed(now).catalog();
-        let mut page = search.run(&self.0.folder, catalog, now);
+        let mut page = self.read(search, now);
         if page.gaps.last().is_some_and(|gap| gap.end_position == page.end_position) {
             // The open segment can be damaged, and nothing behind a damage is read.
             locked(&self.0.store).close();
@@ -218,6 +223,21 @@ impl Journal {
             self.0.tracebacks.fill(&mut page, search, now);
         }
         ListEventsResponse { enabled: true, has_bodies: self.0.has_bodies, ..page }
+    }
+
+    /// A segment that is written again during a search can show as a gap. So the search is then repeated, a few times.
+    fn read(&self, search: &Search, now: u64) -> ListEventsResponse {
+        let mut tries = 0;
+        loop {
+            let store = self.flushed(now);
+            let (catalog, rewrites) = (store.catalog(), store.rewrites);
+            drop(store);
+            let (page, was_cut) = search.run(&self.0.folder, catalog, now);
+            tries += 1;
+            if !was_cut || tries == TRIES || locked(&self.0.store).rewrites == rewrites {
+                return page;
+            }
+        }
     }
 
     /// How long the jobs of some queues have waited and run since the start, and those of all others.

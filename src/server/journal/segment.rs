@@ -2,10 +2,11 @@
 //!
 //! ```text
 //! events-N  a frame for each write:  span | events
-//! index-N   two frames:              span | length of events-N;  the Bloom filter
+//! index-N   three frames:            span | length of events-N | holders;  the Bloom filter;  queues
 //! span      first position | the one after the last | earliest time | latest time
 //! ```
 
+use std::collections::{BTreeSet, HashMap};
 use std::fs::{self, File};
 use std::io::{self, Read as _, Write as _};
 use std::ops::Range;
@@ -14,7 +15,9 @@ use std::path::{Path, PathBuf};
 
 use super::bloom::Bloom;
 use super::frame::{frame, frames};
+use super::holders::{Holders, QueueShares};
 use crate::model::codec::{Malformed, Reader, Writer};
+use crate::model::operation::QueueId;
 use crate::model::operation::work::job_event::{JobEvent, Position, Stamp, Subject, events_in};
 
 const EVENTS: &str = "events-";
@@ -22,7 +25,9 @@ const INDEX: &str = "index-";
 /// No more than this is read of a file, in bytes. Only a damaged one is longer.
 const LONGEST: u64 = 32 << 20;
 /// The first frame of an index is shorter, in bytes.
-const SUMMARY: u64 = 128;
+const SUMMARY: u64 = 512;
+/// What becomes a file of events once it is whole.
+const DRAFT: &str = "draft";
 /// The position of a cluster's first event is no lower.
 pub(super) const FIRST: Position = Position { round: 0, entry: 1, index: 0 };
 
@@ -35,7 +40,7 @@ pub(super) struct Span {
 }
 
 impl Span {
-    fn extend(&mut self, next: &Self) {
+    pub(super) fn extend(&mut self, next: &Self) {
         let ([first, last], [from, to]) = (self.times, next.times);
         (self.covered.end, self.times) = (next.covered.end, [first.min(from), last.max(to)]);
     }
@@ -84,9 +89,14 @@ pub(super) struct Segment {
     /// The lengths of its two files, in bytes.
     pub(super) length: u64,
     index_length: u64,
+    pub(super) holders: Holders,
 }
 
 impl Segment {
+    fn new(number: u64, span: Span, length: u64) -> Self {
+        Self { number, span, length, index_length: 0, holders: Holders::default() }
+    }
+
     /// The number in the name of either file of a segment.
     pub(super) fn number_of(name: &str) -> Option<u64> {
         name.strip_prefix(EVENTS).or_else(|| name.strip_prefix(INDEX))?.parse().ok()
@@ -100,7 +110,9 @@ impl Segment {
             let (bytes, index_length) = (read(&index, SUMMARY), fs::metadata(&index).ok()?.len());
             let mut reader = Reader::new(frames(&bytes).next()?);
             let span = Span::decode(&mut reader).ok()?;
-            (reader.varint() == Ok(length)).then_some(Self { number, span, length, index_length })
+            reader.varint().ok().filter(|it| *it == length)?;
+            let holders = Holders::decode(&mut reader).unwrap_or_default();
+            Some(Self { number, span, length, index_length, holders })
         };
         indexed().or_else(|| {
             let (file, mut bloom) = (read(&events, LONGEST), Bloom::new());
@@ -109,8 +121,8 @@ impl Segment {
                 span.extend(&block.span);
                 block.events().for_each(|(_, subject, event)| bloom.add(subject.queue.id, &event));
             }
-            let mut segment = Self { number, span, length, index_length: 0 };
-            segment.write_index(folder, bloom);
+            let mut segment = Self::new(number, span, length);
+            segment.write_index(folder, bloom, &QueueShares::default());
             Some(segment)
         })
     }
@@ -132,14 +144,43 @@ impl Segment {
         Bloom::of_bytes(frames(&read(&index, self.index_length.min(LONGEST))).nth(1)?)
     }
 
-    /// A failure only makes searches slower.
-    fn write_index(&mut self, folder: &Path, bloom: Bloom) {
+    /// The prefix of each of its queues. None if it has no whole index.
+    pub(super) fn read_queues(&self, folder: &Path) -> Option<HashMap<QueueId, u64>> {
+        let [_, index] = paths(folder, self.number);
+        frames(&read(&index, self.index_length.min(LONGEST))).nth(2).map(QueueShares::decode)
+    }
+
+    /// Gives its files one block in place of all that they have. The events of the prefixes `lost` were left out of that.
+    ///
+    /// The index comes first. So after a crash in between, it does not fit the old events, and those have lost nothing.
+    pub(super) fn replace(
+        &self,
+        folder: &Path,
+        block: &Block<'_>,
+        queues: HashMap<QueueId, u64>,
+        lost: BTreeSet<u64>,
+    ) -> io::Result<Self> {
+        let ([events, _], draft) = (paths(folder, self.number), folder.join(DRAFT));
+        let mut open = OpenSegment::create_at(&draft, self.number, &block.span)?;
+        open.segment.holders.lost = lost;
+        let written = open.append(block, queues).and_then(|()| {
+            let segment = open.close(folder);
+            fs::rename(&draft, events).map(|()| segment)
+        });
+        written.inspect_err(|_| delete_draft(folder))
+    }
+
+    /// A failure only makes searches slower, and lets the segment go only as a whole.
+    fn write_index(&mut self, folder: &Path, bloom: Bloom, queues: &QueueShares) {
+        self.holders.large = queues.large(self.length);
         let ([_, index], bloom) = (paths(folder, self.number), bloom.into_bytes());
         let mut bytes = frame(0, |writer| {
             self.span.encode(writer);
             writer.varint(self.length);
+            self.holders.encode(writer);
         });
         bytes.extend(frame(bloom.len(), |writer| writer.bytes(&bloom)));
+        bytes.extend(frame(0, |writer| queues.encode(writer)));
         self.index_length = bytes.len() as u64;
         create(&index).and_then(|mut file| file.write_all(&bytes)).unwrap_or_default();
     }
@@ -150,28 +191,38 @@ pub(super) fn delete(folder: &Path, number: u64) {
     paths(folder, number).into_iter().for_each(|path| fs::remove_file(path).unwrap_or_default());
 }
 
+/// Deletes what [`Segment::replace`] has left unfinished.
+pub(super) fn delete_draft(folder: &Path) {
+    fs::remove_file(folder.join(DRAFT)).unwrap_or_default();
+}
+
 /// The segment that is being written.
 pub(super) struct OpenSegment {
     pub(super) segment: Segment,
     file: File,
     bloom: Bloom,
+    queues: QueueShares,
 }
 
 impl OpenSegment {
     /// An empty one, for events from the beginning of this span on.
-    pub(super) fn create(
-        folder: &Path,
-        number: u64,
-        Span { covered, times }: &Span,
-    ) -> io::Result<Self> {
-        let ([events, _], span) =
-            (paths(folder, number), Span { covered: covered.start..covered.start, times: *times });
-        let segment = Segment { number, span, length: 0, index_length: 0 };
-        Ok(Self { segment, file: create(&events)?, bloom: Bloom::new() })
+    pub(super) fn create(folder: &Path, number: u64, span: &Span) -> io::Result<Self> {
+        let [events, _] = paths(folder, number);
+        Self::create_at(&events, number, span)
+    }
+
+    fn create_at(path: &Path, number: u64, Span { covered, times }: &Span) -> io::Result<Self> {
+        let span = Span { covered: covered.start..covered.start, times: *times };
+        let (segment, queues) = (Segment::new(number, span, 0), QueueShares::default());
+        Ok(Self { segment, file: create(path)?, bloom: Bloom::new(), queues })
     }
 
     /// After an error, nothing more can be appended.
-    pub(super) fn append(&mut self, block: &Block<'_>) -> io::Result<()> {
+    pub(super) fn append(
+        &mut self,
+        block: &Block<'_>,
+        prefixes: impl IntoIterator<Item = (QueueId, u64)>,
+    ) -> io::Result<()> {
         let bytes = frame(block.bytes.len(), |writer| {
             block.span.encode(writer);
             writer.bytes(block.bytes);
@@ -179,7 +230,11 @@ impl OpenSegment {
         self.segment.length += bytes.len() as u64;
         self.file.write_all(&bytes)?;
         self.segment.span.extend(&block.span);
-        block.events().for_each(|(_, subject, event)| self.bloom.add(subject.queue.id, &event));
+        self.queues.name(prefixes);
+        for (_, subject, event) in block.events() {
+            self.bloom.add(subject.queue.id, &event);
+            self.queues.count(subject.queue.id, &event);
+        }
         Ok(())
     }
 
@@ -190,7 +245,7 @@ impl OpenSegment {
     }
 
     pub(super) fn close(mut self, folder: &Path) -> Segment {
-        self.segment.write_index(folder, self.bloom);
+        self.segment.write_index(folder, self.bloom, &self.queues);
         self.segment
     }
 }

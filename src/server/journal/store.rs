@@ -10,10 +10,12 @@ use std::{fs, io};
 use tracing::{info, warn};
 
 use super::inbox::Batch;
-use super::segment::{Block, OpenSegment, Segment, Span, delete};
+use super::segment::{Block, OpenSegment, Segment, Span, delete, delete_draft};
 use super::summary::Summary;
 use super::tasks::Tasks;
+use super::thinning::{choose, thin};
 use super::tracebacks::Budget;
+use crate::model::operation::QueueId;
 use crate::model::operation::work::job_event::Position;
 
 /// By default the journal takes this part of the disk, or so many bytes if the disk's size is unknown.
@@ -21,7 +23,7 @@ const PART_OF_DISK: u64 = 20;
 const ON_ANY_DISK: u64 = 1 << 30;
 /// A segment ends at this length, in bytes. A search has one in memory.
 const SEGMENT: u64 = 4 << 20;
-/// It also ends at this part of the journal's size or time, because only whole segments are deleted.
+/// It also ends at this part of the journal's size or time, because segments give way as a whole.
 const PARTS: u64 = 16;
 /// About how many bytes a write takes besides its events.
 const FRAME: u64 = 48;
@@ -67,6 +69,8 @@ pub(super) struct Store {
     has_space: bool,
     /// Whether the log has said that writes fail.
     is_failing: bool,
+    /// How often a segment was written again.
+    pub(super) rewrites: u64,
 }
 
 impl Store {
@@ -92,6 +96,7 @@ impl Store {
             limit: 0,
             has_space: true,
             is_failing: false,
+            rewrites: 0,
         }
     }
 
@@ -119,6 +124,7 @@ impl Store {
 
     /// Finds the segments. One that cannot be read, or does not follow the others, is deleted.
     fn load(&mut self, clears: bool) {
+        delete_draft(&self.folder);
         let entries = fs::read_dir(&self.folder).into_iter().flatten().flatten();
         let numbers: BTreeSet<u64> =
             entries.filter_map(|entry| Segment::number_of(entry.file_name().to_str()?)).collect();
@@ -150,7 +156,12 @@ impl Store {
         while let Some(first) = self.closed.front().or_else(|| Some(&self.open.as_ref()?.segment))
             && (self.size() + more > most || first.span.times[1] < oldest)
         {
-            delete(&self.folder, first.number);
+            let (number, is_too_old) = (first.number, first.span.times[1] < oldest);
+            // A disk that fills up needs its space at once.
+            if !is_too_old && self.size() <= most.saturating_mul(2) && self.thin().is_some() {
+                continue;
+            }
+            delete(&self.folder, number);
             match self.closed.pop_front() {
                 Some(deleted) => self.closed_size -= deleted.size(),
                 None => self.open = None,
@@ -167,8 +178,48 @@ impl Store {
         self.disk.taken.store(self.taken(), Relaxed);
     }
 
+    /// Takes the events of a large prefix out of one segment. None if the oldest segment must go instead.
+    fn thin(&mut self) -> Option<()> {
+        let (longest, time) = (self.longest_segment(), self.time() / PARTS);
+        let closed = &*self.closed.make_contiguous();
+        let (place, prefix) = choose(closed)?;
+        let segment = &closed[place];
+        if place == 0 && segment.holders.large == [(prefix, segment.length)] {
+            return None;
+        }
+        // What is left joins the rest of the segment before. Two files of its own would often take more than its events.
+        let joins = closed[..place].last().is_some_and(|before| {
+            let mut lost = segment.holders.lost.clone();
+            lost.insert(prefix);
+            before.holders.lost == lost
+                && before.span.covered.end == segment.span.covered.start
+                && before.length <= longest / 2
+                && segment.span.times[1].saturating_sub(before.span.times[0]) <= time
+        });
+        let first = place - usize::from(joins);
+        let thinned = thin(&self.folder, &closed[first..=place], prefix);
+        for old in self.closed.drain(first..=place) {
+            self.closed_size -= old.size();
+            if !thinned.as_ref().is_ok_and(|it| it.number == old.number) {
+                delete(&self.folder, old.number);
+            }
+        }
+        // After a failure they leave a gap, like any damage.
+        if let Ok(thinned) = thinned {
+            self.closed_size += thinned.size();
+            self.closed.insert(first, thinned);
+        }
+        self.rewrites += 1;
+        Some(())
+    }
+
+    /// In bytes.
+    fn longest_segment(&self) -> u64 {
+        SEGMENT.min(self.limit / PARTS)
+    }
+
     /// Writes the events of a batch that the journal does not have yet. If it cannot, they leave a gap.
-    pub(super) fn append(&mut self, Batch { covered, times, bytes, .. }: &Batch) {
+    pub(super) fn append(&mut self, Batch { covered, times, bytes, prefixes }: &Batch) {
         if covered.end <= self.end {
             return;
         }
@@ -178,7 +229,7 @@ impl Store {
             return;
         }
         self.summary.behind += bytes.len() as u64 + FRAME;
-        let written = self.write(&Block { span, bytes });
+        let written = self.write(&Block { span, bytes }, prefixes);
         if let Err(error) = &written {
             self.close();
             if !self.is_failing {
@@ -189,10 +240,10 @@ impl Store {
         self.disk.taken.store(self.taken(), Relaxed);
     }
 
-    fn write(&mut self, block: &Block<'_>) -> io::Result<()> {
+    fn write(&mut self, block: &Block<'_>, prefixes: &[(QueueId, u64)]) -> io::Result<()> {
         let ends = |Segment { span, length, .. }: &Segment| {
             span.covered.end != block.span.covered.start
-                || length + block.bytes.len() as u64 > SEGMENT.min(self.limit / PARTS)
+                || length + block.bytes.len() as u64 > self.longest_segment()
                 || block.span.times[1].saturating_sub(span.times[0]) > self.time() / PARTS
         };
         if self.open.as_ref().is_some_and(|it| ends(&it.segment) || it.was_changed(&self.folder)) {
@@ -206,7 +257,7 @@ impl Store {
                 OpenSegment::create(&self.folder, self.last_number, &block.span)?
             }
         };
-        self.open.insert(open).append(block)
+        self.open.insert(open).append(block, prefixes.iter().copied())
     }
 
     /// Ends the open segment. The next events begin a new one.

@@ -46,7 +46,7 @@ pub use events::activity::ItemEvents;
 pub(crate) use events::activity::{Activity, MOST_ACTIVE};
 pub(crate) use events::change::Change;
 pub(crate) use events::ledger::{Left, Listed};
-pub(crate) use events::recorder::Recording;
+pub(crate) use events::recorder::{Recording, prefix_hash};
 pub(crate) use events::tracebacks::{AddedTracebacks, WaitingTracebacks};
 pub(crate) use items::error::NOT_KEPT;
 pub(crate) use items::rate_limit::LONGEST_REFILL;

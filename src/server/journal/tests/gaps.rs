@@ -210,11 +210,13 @@ fn lost_indexes_lose_no_event() {
     let is_index =
         |file: &PathBuf| file.file_name().unwrap().to_str().unwrap().starts_with("index");
     let indexes: Vec<_> = rig.files().into_iter().filter(is_index).collect();
-    let before: Vec<_> = indexes.iter().map(|file| fs::read(file).unwrap()).collect();
+    // The events do not name their prefixes, so only the filter can be the same again.
+    let filter = |file| frame::frames(&fs::read(file).unwrap()).nth(1).unwrap().to_vec();
+    let before: Vec<_> = indexes.iter().map(filter).collect();
     assert!(indexes.len() > 5);
     indexes.iter().for_each(|file| fs::remove_file(file).unwrap());
     assert_eq!(rig.missing(), []);
     rig.reopen();
     assert_eq!(rig.missing(), []);
-    assert!(indexes.iter().map(|file| fs::read(file).unwrap()).eq(before), "made again");
+    assert!(indexes.iter().map(filter).eq(before), "made again");
 }

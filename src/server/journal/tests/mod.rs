@@ -4,6 +4,7 @@
 
 mod events;
 mod gaps;
+mod neighbours;
 mod times;
 mod tracebacks;
 
@@ -203,11 +204,14 @@ impl Rig {
         missing
     }
 
-    /// How many events are missing. They must be the oldest.
+    /// How many events are missing. They must be the oldest of their queues.
     fn missing_oldest(&self) -> usize {
-        let missing = self.missing();
-        assert!(missing.iter().zip(&self.given).all(|(it, (_, old))| it.position == old.position));
-        missing.len()
+        let of_queue = |queue| {
+            let missing = self.missing_of(self.everything(queue));
+            assert!(self.expected(&self.everything(queue)).starts_with(&missing));
+            missing.len()
+        };
+        QUEUES.map(of_queue).iter().sum()
     }
 
     fn gaps(&self) -> Vec<JournalGap> {

@@ -326,7 +326,8 @@ impl Recorder {
     }
 }
 
-fn prefix_hash(name: &Name) -> u64 {
+/// What stands for the prefix of a queue in the journal.
+pub(crate) fn prefix_hash(name: &Name) -> u64 {
     XxHash3_64::oneshot(name.prefix().as_bytes())
 }
 
