@@ -263,7 +263,6 @@ fn the_state_machine_names_the_module_of_each_import() {
     }
 }
 
-/// `admission` keeps the rules of old releases in a file of its own.
 #[test]
 fn only_the_frozen_rules_compare_levels() {
     let compares = |code: &str| {
@@ -274,7 +273,7 @@ fn only_the_frozen_rules_compare_levels() {
         })
     };
     let mut found = code_of("core/jobs/queue");
-    found.retain(|module, code| compares(code) && !module.contains("::admission"));
+    found.retain(|_, code| compares(code));
     let (frozen, others): (Vec<_>, Vec<_>) = found.keys().partition(|it| it.contains("::frozen"));
     assert!(!frozen.is_empty() && others.is_empty(), "move the old rule to `frozen`: {others:?}");
 }

@@ -53,9 +53,10 @@ def test_a_backlog_of_parents_drains_early_flows_first_and_leaves_room(caplog):
         # Annotations are the cheapest way to take memory. With other jobs, they leave room for only some of the children.
         for number in range(280):
             client.set_queue(f"other.ballast-{number}", annotations={"text": "x" * 64_000})
-        with pytest.raises(ftqueue.Full):
-            while True:
-                client.push("other", ["x" * 250] * 100)
+        for queue in ("other", "more"):
+            with pytest.raises(ftqueue.Full):
+                while True:
+                    client.push(queue, ["x" * 250] * 100)
         client.remove_items("other", ids=range(1, 3501))
         parent.send_many([{}] * 18)
         work_until(app, is_over, raise_errors=True)

@@ -1,5 +1,5 @@
-//! The caller that sends jobs. Its name travels in the log, so that each replica's journal has it. No job keeps it, and no effect
-//! of the operation depends on it.
+//! The caller that sends jobs. Its name travels in the log, so that each replica's journal has it. No job keeps it. It also
+//! decides whose idempotency keys are forgotten first.
 //!
 //! ```text
 //! sender  84 | length | caller        before the terms

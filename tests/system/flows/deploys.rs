@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-use ftqueue::QueueUpdate;
+use ftqueue::{NewSignal, QueueUpdate};
 use tokio::sync::Notify;
 
 use super::*;
@@ -189,8 +189,16 @@ async fn in_a_full_cluster_jobs_free_their_slot_and_repeat_no_step() {
         let later = NewJob::new("").delay(Duration::from_secs(3_600));
         client.send_jobs("top", vec![later; 100]).await.unwrap();
     }
+    const WAITING: [&str; 3] = ["one", "two", "three"];
+    for queue in WAITING {
+        client.send_jobs(queue, vec![""; 50]).await.unwrap();
+        for _ in 0..50 {
+            let lease = take(&client, queue).await.lease;
+            client.save(Save::new(lease, 1).checkpoint("{}").wait_for("go", None)).await.unwrap();
+        }
+    }
     let filler = QueueUpdate::default().annotation("filler", "x".repeat(65_000));
-    // One prefix would have to leave a reserve. And flows get a part of whatever is free, so the last bytes must go too.
+    // One prefix would have to leave a reserve.
     for queue in 0.. {
         if let Err(error) = client.update_queue(&format!("fill{queue}"), filler.clone()).await {
             has(error.reason(), "_FULL");
@@ -199,6 +207,16 @@ async fn in_a_full_cluster_jobs_free_their_slot_and_repeat_no_step() {
     }
     for (queue, count) in [("rest", 100), ("last", 1)] {
         while client.send_jobs(queue, vec![NewJob::new(""); count]).await.is_ok() {}
+    }
+    // Running work could still overdraw the memory. So signals that jobs wait for take the whole overdraft.
+    for queue in WAITING {
+        let mut id = 1;
+        for length in [16_000, 1_000, 0] {
+            let signal = NewSignal::new("go").body(vec![0; length]);
+            while client.send_signal(queue, id, signal.clone()).await.is_ok() {
+                id += 1;
+            }
+        }
     }
     let (steps, long_steps) = (Arc::new(AtomicU64::new(0)), Arc::new(AtomicU64::new(0)));
     let counts = (steps, long_steps.clone());

@@ -110,7 +110,7 @@ mod released {
 /// What something counts for, in bytes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(super) struct Size {
-    /// What releases 0.2.0 and 0.3.0 counted. Only `admission/released.rs` decides by these two.
+    /// What releases 0.2.0 and 0.3.0 counted. Only `admission/frozen` decides by these two.
     pub(super) prepaid: u64,
     pub(super) memory: u64,
     /// What it takes in any state but leased, without notes.
@@ -155,6 +155,9 @@ impl Size {
 
     /// A queue pays this for its first job in a flow.
     pub(super) const FLOWS: Self = Self::same(FLOWS);
+
+    /// More than any queue holds.
+    pub(super) const ENDLESS: Self = Self { lean: 1 << 60, payload: 1 << 60, ..Self::ZERO };
 
     /// A child pays this for what it can save or return.
     pub(super) const PREPAID: Self = Self::same(memory_for(PREPAID));
@@ -390,6 +393,11 @@ impl Size {
     pub(super) fn of_subscription(pattern: &TopicPattern) -> Self {
         let memory = SUBSCRIPTION + 2 * allocated(pattern.as_str().len());
         Self { memory, lean: memory, ..Self::ZERO }
+    }
+
+    /// The same without its payload, unless that is in a long body. A short one stays in the memory, and was paid ahead there.
+    pub(super) fn with_payload_if(self, is_long: bool) -> Self {
+        Self { payload: if is_long { self.payload } else { 0 }, ..self }
     }
 
     /// What it takes now, without notes.

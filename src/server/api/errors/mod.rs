@@ -127,8 +127,12 @@ impl Failure {
         };
         let is_quota =
             matches!(self, Self::Rejected { rejection: Rejection::OverQuota { .. }, .. });
-        let Row { code, reason, mut message, mut metadata } = row(self);
+        let Row { code, mut reason, mut message, mut metadata } = row(self);
         if let Some((what, name)) = subject {
+            // Workers wait at a queue's limit for as long as it takes. A checkpoint or a result must not hold a slot so.
+            if is_quota && what == "lease" {
+                reason = "ITEMS_FULL";
+            }
             if is_quota && what == "queue" {
                 let prefix = prefix_of(&name);
                 message = format!("prefix {}: {message}", crate::model::text::shown_apart(prefix));

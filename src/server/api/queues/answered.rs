@@ -55,15 +55,21 @@ impl Answered {
 /// The queue, the topic or the lease that a rejection is about. The state machine gives only its index in the call.
 pub(super) fn subject(work: &JobOp, rejection: Rejection) -> Option<(&'static str, String)> {
     match rejection {
-        Rejection::QueueAtLimit { .. } if let JobOp::Move { to: Some(to), .. } = work => {
+        Rejection::QueueAtLimit { .. } | Rejection::OverQuota { .. }
+            if let JobOp::Move { to: Some(to), .. } = work =>
+        {
             Some(("queue", to.to_string()))
         }
         Rejection::OverQuota { .. }
             if let JobOp::Set { queue, .. }
             | JobOp::SetSchedule { queue, .. }
+            | JobOp::Signal { queue, .. }
             | JobOp::Subscribe { queue, .. } = work =>
         {
             Some(("queue", queue.to_string()))
+        }
+        Rejection::OverQuota { .. } if work.items().next().is_none() => {
+            Some(("lease", work.leases().first()?.to_string()))
         }
         Rejection::QueueAtLimit { batch, .. }
         | Rejection::OverQuota { batch, .. }

@@ -1,13 +1,13 @@
 //! Executes one operation. A push goes through `deliver`, `apply`, `execute` and `work`, and then to `store.rs`.
 
-use crate::core::jobs::queue::admission::arrivals::Leeway;
+use crate::core::jobs::queue::admission::questions::Leeway;
 use crate::core::jobs::queue::digest::Digest;
-use crate::core::jobs::queue::requests::{Asked, Judgement};
+use crate::core::jobs::queue::requests::{Asked, Judgement, Owner};
 use crate::core::jobs::queue::state::Queues;
 use crate::model::operation::work::{By, ForParents, JobOp, JobReply};
 use crate::model::operation::{
     Command, Condition, Executed, InternalOp, Name, Operation, Rejection, Reply, Terms,
-    decode_operations,
+    decode_operations, prefix_of,
 };
 use crate::model::types::{Level, Member};
 
@@ -18,7 +18,7 @@ impl Queues {
         // Nobody drains these while a copy executes its log. They must not pass for the slots of this operation.
         self.taken.clear();
         let (memory, items) = (self.items_memory(), self.items);
-        self.budget.overdraft.size_before = self.total_size().lean;
+        self.begin_measuring();
         let executed = match &operation.command {
             Command::Internal(internal) => self.internal(origin, internal),
             Command::Integer(_) | Command::Job(_) => Some(self.apply(operation)),
@@ -33,7 +33,7 @@ impl Queues {
             }
             _ => self.go_on(),
         }
-        self.budget.overdraft.taken = self.admission().overdrawn();
+        self.end_measuring();
         self.trim_notes();
         self.take_news();
         self.make_up_for(
@@ -70,8 +70,8 @@ impl Queues {
         };
         match judgement {
             Judgement::Execute => {
-                let executed = self.execute(operation);
-                self.requests.keep(name, asked, &executed);
+                let (owner, executed) = (self.owner_of(operation), self.execute(operation));
+                self.requests.keep((name, owner), asked, &executed);
                 executed
             }
             Judgement::Repeat(first) => first,
@@ -109,11 +109,30 @@ impl Queues {
         let key = (name[0], name[1] ^ digest.finish());
         self.requests.one_time_answer(key, matches!(**work, JobOp::Signal { .. })).unwrap_or_else(
             || {
-                let executed = self.execute(operation);
-                self.requests.keep_one_time(key, &executed);
+                let (owner, executed) = (self.owner_of(operation), self.execute(operation));
+                self.requests.keep_one_time((key, owner), &executed);
                 executed
             },
         )
+    }
+
+    /// Whose answer is kept: its sender's, or else that of the prefix which the call is about.
+    fn owner_of(&self, operation: &Operation) -> Owner {
+        if self.is_frozen() {
+            return Owner::NONE;
+        }
+        let of_queue = |id| Some(self.queues.get(&id)?.name.prefix());
+        let prefix = || match &operation.command {
+            Command::Job(work) => match &**work {
+                JobOp::Signal { queue, .. } | JobOp::ById { queue, .. } => Some(prefix_of(queue)),
+                _ => (work.queues().next().or_else(|| Some(&*work.publications().first()?.topic)))
+                    .map(prefix_of)
+                    .or_else(|| of_queue(self.leases.get(*work.leases().first()?)?.0)),
+            },
+            _ => None,
+        };
+        let sender = operation.sender().map(|it| it.name());
+        Owner::named(sender.unwrap_or_else(|| prefix().unwrap_or_default().as_bytes()))
     }
 
     /// An `IntegerOp` is a call of the service `FTQueue`, for integers. `JobOp` is a call of `Queues`.
@@ -157,7 +176,7 @@ impl Queues {
 
     fn work(&mut self, work: &JobOp, terms: Terms) -> Result<JobReply, Rejection> {
         let Terms { timing, try_id, exceeds_limits, .. } = terms;
-        let leeway = Leeway::of(!work.leases().is_empty(), exceeds_limits, self.level);
+        let leeway = Leeway::of(!work.leases().is_empty(), exceeds_limits);
         match work {
             _ if let Some(reply) = self.work_frozen(work) => reply,
             JobOp::Push { .. } | JobOp::Commit { .. } => {

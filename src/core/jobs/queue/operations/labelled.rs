@@ -1,6 +1,6 @@
 //! The seven calls of `FTQueue`: queues by label and id, items that are integers.
 
-use crate::core::jobs::queue::admission::arrivals::{Leeway, Load};
+use crate::core::jobs::queue::admission::questions::{Leeway, Load};
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::value::Value;
 use crate::core::jobs::queue::size::Size;
@@ -30,7 +30,7 @@ impl Queues {
 
     fn push_integer(&mut self, id: QueueId, item: i64) -> Result<Answer, Rejection> {
         let load = Load { items: 1, size: Size::INTEGER };
-        let prefix = self.queue(id)?.name.prefix();
+        self.queue(id)?;
         let admission = self.admission();
         if let Err(refusal) =
             admission.admit_to_queue(id, [load, Load::default()], (0, Leeway::None))
@@ -38,9 +38,7 @@ impl Queues {
             self.note(id, |events| events.refused += 1);
             return Err(refusal);
         }
-        admission.admit_size_to_quota(prefix, load.size, 0)?;
-        admission.admit_items(1, [prefix].into_iter())?;
-        admission.admit(load.size, &[id])?;
+        admission.admit_integer(id)?;
         let least_id = self.least_id;
         self.change(id, |queue, _| queue.push(Value::Integer(item), least_id))
             .ok_or(Rejection::QueueNotFound { queue: id })?;

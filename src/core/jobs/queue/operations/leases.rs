@@ -253,7 +253,7 @@ impl Queues {
         release: impl FnOnce(&mut StoredQueue, &mut Shared<'_>) -> Option<()>,
     ) -> Option<()> {
         let awaits_turn =
-            matches!(as_what, Released::Snoozed(1..)) && self.admission().has_many_flows();
+            matches!(as_what, Released::Snoozed(1..)) && self.admission().has_many_flows(id);
         self.change(id, release)??;
         let cause = || self.queues.get(&id)?.record(item)?.cause();
         if timing.is_some() && cause() == Some(Cause::Expired) {

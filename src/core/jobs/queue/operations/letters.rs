@@ -22,7 +22,7 @@ impl Queues {
 
     pub(super) fn send_letter_or_wait(&mut self, id: QueueId, item: u64) {
         let sent = self.send_letter(id, item);
-        if matches!(sent, Some(Err(Rejection::BytesFull { .. })))
+        if matches!(sent, Some(Err(Rejection::BytesFull { .. } | Rejection::OverQuota { .. })))
             && self.admission().has_overdraft()
         {
             self.set_waiting(id, item, true);
@@ -59,7 +59,9 @@ impl Queues {
             } else if !self.is_behind_lease(id, item) {
                 match self.send_letter(id, item) {
                     Some(Ok(())) => {}
-                    Some(Err(Rejection::BytesFull { .. })) => continue,
+                    Some(Err(Rejection::BytesFull { .. } | Rejection::OverQuota { .. })) => {
+                        continue;
+                    }
                     Some(Err(_)) | None => self.set_waiting(id, item, false),
                 }
             }

@@ -26,9 +26,8 @@ impl Queues {
         let more = more + size_of_rates(queue.and_then(StoredQueue::work), &settings);
         let rate = queue.map(|it| Rate::of_queue(it.settings()));
         let id = match found {
-            // Like the first settings, texts can use the last tenth.
             Some((id, queue)) if queue.is_in_use() => {
-                self.admission().admit_as_small(more, name).map(|()| id)?
+                self.admission().admit_settings(more, name).map(|()| id)?
             }
             Some((id, _)) => self.admit_settings(name, more).map(|()| id)?,
             None => self
@@ -47,12 +46,13 @@ impl Queues {
         report.map(Box::new).map(JobReply::Settings).ok_or(Rejection::NameNotFound)
     }
 
-    /// The first settings of a queue can use the last tenth, so that an operator can pause a large queue that is full.
+    /// The first settings of a queue.
     fn admit_settings(&self, name: &str, texts: Size) -> Result<(), Rejection> {
         let limit = self.queues.len() as u64;
-        self.admission()
-            .admit_as_small(Size::IN_USE + texts, name)
-            .map_err(|_| Rejection::QueuesFull { limit })
+        self.admission().admit_settings(Size::IN_USE + texts, name).map_err(|it| match it {
+            Rejection::BytesFull { .. } => Rejection::QueuesFull { limit },
+            other => other,
+        })
     }
 
     pub(super) fn remove(&mut self, name: &str, which: &Which) -> Result<JobReply, Rejection> {
@@ -65,8 +65,7 @@ impl Queues {
         Ok(changed(self.remove_jobs(id, &ids, Leaving::Purged)))
     }
 
-    /// A removal from the middle of integers begins a run, which takes far more memory than an integer frees. It can use the
-    /// last tenth for that.
+    /// A removal from the middle of integers begins a run, which takes far more memory than an integer frees.
     pub(in crate::core::jobs::queue) fn remove_by_id(
         &mut self,
         id: QueueId,
@@ -74,7 +73,7 @@ impl Queues {
     ) -> Result<JobReply, Rejection> {
         let plain_runs = self.queues.get(&id).ok_or(Rejection::NameNotFound)?.ready().plain_runs();
         let cuts = items.iter().filter(|item| plain_runs.is_between_integers(**item));
-        self.admission().admit(cuts.map(|_| Size::CUT).sum(), &[])?;
+        self.admission().admit_cuts(cuts.map(|_| Size::CUT).sum())?;
         Ok(changed(self.remove_jobs(id, items, Leaving::Purged)))
     }
 

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::manage::changed;
-use crate::core::jobs::queue::admission::arrivals::Load;
+use crate::core::jobs::queue::admission::questions::Load;
 use crate::core::jobs::queue::frozen::has_no_homes;
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::details::Details;

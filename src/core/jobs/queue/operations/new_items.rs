@@ -6,7 +6,7 @@ use std::sync::Arc;
 use twox_hash::XxHash3_64;
 
 use super::acks::Acked;
-use crate::core::jobs::queue::admission::arrivals::Leeway;
+use crate::core::jobs::queue::admission::questions::Leeway;
 use crate::core::jobs::queue::bodies::SHORT;
 use crate::core::jobs::queue::items::details::Details;
 use crate::core::jobs::queue::items::kept_keys::Keeping;

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use super::new_items::Target;
 use super::store::Outcome;
-use crate::core::jobs::queue::admission::arrivals::Leeway;
+use crate::core::jobs::queue::admission::questions::Leeway;
 use crate::core::jobs::queue::state::Queues;
 use crate::core::planted::planted;
 use crate::model::operation::work::limits::MAX_COPIES;

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use super::acks::Acked;
-use crate::core::jobs::queue::admission::arrivals::Beside;
+use crate::core::jobs::queue::admission::questions::Beside;
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::item_record::ItemRecord;
 use crate::core::jobs::queue::size::Size;
@@ -61,7 +61,6 @@ impl Queues {
                     queue.filter(|it| it.if_saved(parent.id, ItemRecord::children).is_some());
                 let Some(flows) = queue.and_then(StoredQueue::flows) else { continue };
                 beside.more += Size::of_parents((!flows.results.has(parent.id)).into());
-                beside.queues.push(parent.queue);
             }
             // Its reader needs a permission on the child's queue, which may be gone by then.
             let result = match self.queues.get(&child.queue) {
@@ -71,7 +70,9 @@ impl Queues {
                 _ => result.clone(),
             };
             let kept = self.reduce(&result, last_body);
-            beside.more += Size::of_result(&kept);
+            let size = Size::of_result(&kept);
+            beside.more += size;
+            beside.queues.push((parent.queue, size.with_payload_if(kept.stub().is_some())));
             new.entry(parent).or_default().push((result, kept));
         }
         (new, beside)

@@ -2,8 +2,7 @@
 
 use super::new_items::Target;
 use super::store::{Plan, Refusal};
-use crate::core::jobs::queue::admission::arrivals::{Beside, Leeway};
-use crate::core::jobs::queue::admission::flows::{Spawner, Stage};
+use crate::core::jobs::queue::admission::questions::{Beside, Leeway, Spawner, Work};
 use crate::core::jobs::queue::frozen::has_no_homes;
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::error::Error;
@@ -74,15 +73,16 @@ impl Queues {
         let goes = record.saved_size() + of_results;
         let (more, less) = (comes.beyond(goes), Some((job.queue, goes.beyond(comes))));
         let is_child = record.parent().is_some();
+        let work = if before.is_some() || is_child { Work::Begun } else { Work::Beginning };
+        let unpaid = more.with_payload_if(long_body.is_some() || !pieces.is_empty());
         if save.children.is_empty() || !self.admission().paces_flows() {
-            let stage = if before.is_some() || is_child { Stage::Begun } else { Stage::New };
-            self.admission().admit_saved(more, job.queue, stage)?;
+            self.admission().admit_saved(unpaid, job.queue, work)?;
         }
         let live = record.children().map_or(0, |children| children.live);
         // Parents can fill the queue of their own children. Each can then go on with one child at a time.
         let is_stuck = live == 0
             && matches!(&*save.children, [it] if it.items.len() == 1 && self.find(&it.queue) == Some(job.queue));
-        let leeway = Leeway::of(true, is_stuck, self.level);
+        let leeway = Leeway::of(true, is_stuck);
         let children = (0..).zip(&save.children).map(|(place, batch)| Target {
             parent: save.spawns().then_some(job),
             leeway,
@@ -90,8 +90,8 @@ impl Queues {
         });
         let holds_up_group = record.group().is_some() && queue.ordered_groups().is_some();
         let is_parent = record.children().is_some();
-        let spawner = Some(Spawner { job, is_child, is_parent, holds_up_group, live });
-        let beside = Beside { more, less, queues: vec![job.queue], spawner };
+        let spawner = Some(Spawner { job, work, is_child, is_parent, holds_up_group, live });
+        let beside = Beside { more, less, queues: vec![(job.queue, unpaid)], spawner };
         let plan =
             (!save.children.is_empty()).then(|| self.try_plan(&[], children, last_body, &beside));
         let pieces = pieces.into_iter().zip(save.archive.iter().cloned());

@@ -33,8 +33,7 @@ impl Queues {
             return Err(Rejection::SchedulesFull);
         }
         let more = Size::of_schedule(new).beyond(old.map(Size::of_schedule).unwrap_or_default());
-        self.admission().admit_size_to_quota(prefix_of(queue), more, 0)?;
-        self.admission().admit_to(more, (self.find(queue), queue))?;
+        self.admission().admit_schedule(more, (self.find(queue), queue))?;
         let same_times = old.filter(|old| (&old.cron, &old.zone) == (&new.cron, &new.zone));
         let (last, skips) = old.map(|old| (old.last, old.skips)).unwrap_or_default();
         let next = same_times.unwrap_or(new).next;

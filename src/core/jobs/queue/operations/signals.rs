@@ -1,6 +1,6 @@
 //! A job gets a signal.
 
-use crate::core::jobs::queue::admission::flows::Stage;
+use crate::core::jobs::queue::admission::questions::Work;
 use crate::core::jobs::queue::items::item_record::ItemRecord;
 use crate::core::jobs::queue::items::scopes::{Key, Scope};
 use crate::core::jobs::queue::items::value::Value;
@@ -45,8 +45,8 @@ impl Queues {
         let (cut, goes) = record
             .map_or_else(|| (Size::CUT, Size::default()), |it| (Size::default(), it.saved_size()));
         let more = (Size::of_saved(&saved) + queue.size_of_first_flow() + cut).beyond(goes);
-        let stage = if ends_wait { Stage::Begun } else { Stage::New };
-        self.admission().admit_saved(more, queue_id, stage)?;
+        let work = if ends_wait { Work::Begun } else { Work::New };
+        self.admission().admit_saved(more, queue_id, work)?;
         self.change(queue_id, |queue, shared| {
             queue.give_record(id);
             let keep = |record: &mut ItemRecord| record.flow_mut().saved = Some(Box::new(saved));

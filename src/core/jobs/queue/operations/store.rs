@@ -7,8 +7,7 @@ use super::acks::Acked;
 use super::new_items::{NewBatch, Target, Verdict};
 use super::results::NewResults;
 use super::test_server::follow_test_clock;
-use crate::core::jobs::queue::admission::arrivals::{Beside, Commit, Leeway, Load};
-use crate::core::jobs::queue::admission::quotas::Arrival;
+use crate::core::jobs::queue::admission::questions::{Arrival, Beside, Commit, Leeway, Load};
 use crate::core::jobs::queue::bodies::Bodies;
 use crate::core::jobs::queue::frozen::{marks_no_versions, prepays_nothing};
 use crate::core::jobs::queue::items::StoredQueue;
@@ -28,13 +27,6 @@ struct Planned<'a> {
     /// What the state keeps of each item that is not skipped.
     kept: Vec<Content>,
     load: Load,
-}
-
-impl Planned<'_> {
-    fn arrival(&self) -> Arrival<'_> {
-        let Target { name: queue, place: batch, .. } = self.new.target;
-        Arrival { queue, is_new: self.new.queue.is_none(), batch, size: self.load.size }
-    }
 }
 
 /// A call that has passed all checks.
@@ -144,29 +136,14 @@ impl Queues {
             &with_stand_ins
         };
         let plan = self.plan_batches(batches, !leaving.is_empty(), last_body);
-        let arrivals =
-            plan.iter().filter(|it| it.new.target.parent.is_none()).map(Planned::arrival);
-        let fits = self.check_queues(&plan, &leaving).and_then(|()| {
-            Ok(self.admission().admit_to_quotas(
-                arrivals,
-                acks.iter().map(|it| it.queue),
-                &leaving,
-            )?)
-        });
-        fits.map_err(|refusal| Refusal { holds_up: true, ..refusal })?;
-        leaving.extend(beside.less.map(|(queue, size)| (queue, Load { items: 0, size })));
-        let targets = Vec::from_iter(plan.iter().filter_map(|batch| batch.new.queue));
-        let new = plan.iter().filter(|it| it.new.queue.is_none()).map(|it| it.new.target.name);
-        let needed = plan.iter().map(|it| it.load.size.lean + self.size_of_first(it).lean).sum();
-        self.admission().admit_commit(&Commit {
-            comes: plan.iter().map(|batch| batch.load).sum(),
-            needed,
-            targets: &targets,
-            new_queues: &Vec::from_iter(BTreeSet::from_iter(new)),
-            leaving: &leaving,
-            beside,
-            finishes: !acks.is_empty(),
+        self.check_queues(&plan, &leaving).map_err(|it| Refusal { holds_up: true, ..it })?;
+        let arrivals = Vec::from_iter(plan.iter().map(|it| self.arrival(it)));
+        let commit = Commit { arrivals: &arrivals, leaving: &leaving, acks: acks.len(), beside };
+        self.admission().admit_commit(&commit).map_err(|it| Refusal {
+            holds_up: matches!(it, Rejection::OverQuota { .. }),
+            ..it.into()
         })?;
+        let needed = arrivals.iter().map(|it| it.load.size.lean + it.first.lean).sum();
         Ok(Plan { batches: plan, replaced, stand_ins, needed })
     }
 
@@ -259,7 +236,7 @@ impl Queues {
                 load += Load { items: 1, size };
                 all.push(kept);
             }
-            // For a push, only the overdraft counts these few bytes. But a publication can reach thousands of empty queues.
+            // For a push, only the overdraft of 0.6.0 counted these few bytes. But a publication can reach thousands of empty queues.
             if let Some(queue) = new.target.shared.and(queue)
                 && load.items > 0
             {
@@ -318,6 +295,12 @@ impl Queues {
         let Some((id, comes, refusal)) = refused else { return Ok(()) };
         let is_lossy = plan.iter().any(|batch| batch.new.target.is_lossy);
         Err(Refusal { refused: (!is_lossy).then_some((id, comes.items)), ..refusal.into() })
+    }
+
+    fn arrival<'a>(&self, planned: &Planned<'a>) -> Arrival<'a> {
+        let Planned { new: NewBatch { target, queue, .. }, load, .. } = *planned;
+        let (is_child, first) = (target.parent.is_some(), self.size_of_first(planned));
+        Arrival { name: target.name, queue, batch: target.place, is_child, load, first }
     }
 
     /// What a batch's queue takes more besides the items: all of it if it is new, or its tables for the first jobs.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::timers::first_until;
-use crate::core::jobs::queue::admission::arrivals::Leeway;
+use crate::core::jobs::queue::admission::questions::Leeway;
 use crate::core::jobs::queue::events::ledger::{Declared, Ledger, Left, Listed};
 use crate::core::jobs::queue::items::details::Details;
 use crate::core::jobs::queue::items::item_record::{ItemState, calendar_time, end_of};

@@ -2,7 +2,7 @@
 
 use super::queues::counted;
 use super::{signed, unsigned};
-use crate::core::jobs::queue::requests::{AnswerRecord, Asked, CachedReply, ClientRecord};
+use crate::core::jobs::queue::requests::{AnswerRecord, Asked, CachedReply, ClientRecord, Owner};
 use crate::model::codec::{Malformed, Reader, Writer};
 use crate::model::operation::work::NewIds;
 use crate::model::operation::{Answer, IntegerOp, Rejection, RequestName, Resource};
@@ -22,6 +22,9 @@ pub(super) fn encode_client(client: &ClientRecord, writer: &mut Writer<'_>) {
         }
         writer.varint(*sequence);
         encode_result(*result, writer);
+    }
+    if client.owner != Owner::NONE {
+        writer.varint(client.owner.0.into());
     }
 }
 
@@ -46,7 +49,8 @@ pub(super) fn decode_client(reader: &mut Reader<'_>) -> Result<ClientRecord, Mal
         let sequence = reader.varint()?;
         answers.push(AnswerRecord { number, asked, sequence, result: decode_result(reader)? });
     }
-    Ok(ClientRecord { name, last_used, forgotten_through, answers })
+    let owner = if reader.is_empty() { Owner::NONE } else { Owner::decode(reader)? };
+    Ok(ClientRecord { name, owner, last_used, forgotten_through, answers })
 }
 
 fn encode_result(result: Result<CachedReply, Rejection>, writer: &mut Writer<'_>) {

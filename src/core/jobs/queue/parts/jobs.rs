@@ -156,6 +156,29 @@ impl Queues {
         })
     }
 
+    pub(super) fn encode_overdrafts<E>(
+        &self,
+        part: &mut Vec<u8>,
+        each: Each<'_, E>,
+    ) -> Result<(), E> {
+        self.overdrafts.iter().try_for_each(|(prefix, owed)| {
+            part.clear();
+            let mut writer = Writer::new(part);
+            unsigned(super::OWED, prefix.len() as u64, &mut writer);
+            writer.bytes(prefix.as_bytes());
+            owed.into_iter().for_each(|bytes| writer.varint(bytes));
+            each(part)
+        })
+    }
+
+    pub(super) fn take_overdraft(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
+        let length = reader.count(MAX_NAME)?;
+        let prefix = str::from_utf8(reader.take(length)?).ok();
+        let owed = [counted(reader)?, counted(reader)?, counted(reader)?];
+        let is_new = prefix.is_some_and(|it| self.overdrafts.set(it.into(), owed).is_none());
+        is_new.then_some(()).ok_or(Malformed("an overdraft has no prefix, or is there twice"))
+    }
+
     pub(super) fn take_quota(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
         let (holder, resource) = (text(reader, MAX_NAME)?, Resource::decode(reader.u8()?)?);
         let limit = reader.varint()?;

@@ -9,7 +9,7 @@
 //! restored 32 | last lease before the restore, if there was one
 //! room     18 | the limit that follows from the disks, or 0 | overdraft                     unless both are 0
 //! quota    23 | prefix or caller | resource | limit
-//! client    4 | name | last use | forgotten through | answers            in the order of their last use
+//! client    4 | name | last use | forgotten through | answers | owner, if any     in the order of their last use
 //! answer        number | what was asked | sequence | result              numbers rising
 //! queue     5 | id | name | next item id | settings | items that joined the line again      in the order of the ids
 //!             | tick of its last use, if it has `max_idle`
@@ -32,7 +32,9 @@
 //! topics   15 | pattern | is lossy: a subscription                                          likewise
 //! deleted  22 | deleted queue, parent, live and dead children of each, to the end of the part
 //! agenda   25 | job, is a walk, and its last child or whether one must begin; of each, to the end of the part
+//! owed     33 | prefix | what it has overdrawn: in memory, in its large queues, on disk
 //! one-time 17 | sequence, key, first id and skipped items of each push, to the end of the part
+//!          34   the same, each with its owner
 //! upload    9 | origin | upload | bytes, to the end of the part
 //! tally    19 | see `service/compare/part.rs`; no backup has it
 //! body     10 | number | content, to the end of the part                                    last, numbers rising
@@ -90,6 +92,8 @@ const AGENDA: u8 = 25;
 const GROUP_RATE: u8 = 30;
 const CLUSTER_ID: u8 = 31;
 const RESTORED_LEASE: u8 = 32;
+const OWED: u8 = 33;
+const OWNED_ONE_TIME: u8 = 34;
 
 /// No sequence or id is as great: the next one is counted in 64 bits.
 const MOST: u64 = 1 << 62;
@@ -195,13 +199,15 @@ impl Queues {
         }
         self.encode_deleted_children(each)?;
         self.encode_agenda(each)?;
+        self.encode_overdrafts(&mut part, each)?;
         for client in self.requests.records() {
             part.clear();
             part.push(CLIENT);
             encode_client(&client, &mut Writer::new(&mut part));
             each(&part)?;
         }
-        self.requests.one_time.encode((ONE_TIME, FULL), each)?;
+        self.requests.one_time.encode((ONE_TIME, FULL), false, each)?;
+        self.requests.one_time.encode((OWNED_ONE_TIME, FULL), true, each)?;
         self.uploads.encode(UPLOAD, each)
     }
 
@@ -245,9 +251,11 @@ impl Queues {
             AGENDA => self.take_agenda(reader)?,
             CLUSTER_ID => self.cluster_id = reader.varint()?,
             RESTORED_LEASE => self.restored_lease = reader.varint()?,
+            OWED => self.take_overdraft(reader)?,
             QUOTA => self.take_quota(reader)?,
             TEXTS => self.take_texts(reader)?,
-            ONE_TIME => self.requests.one_time.take_part(reader, self.sequence)?,
+            ONE_TIME => self.requests.take_one_time(reader, false, self.sequence)?,
+            OWNED_ONE_TIME => self.requests.take_one_time(reader, true, self.sequence)?,
             KEPT_KEY => self.take_kept_key(reader)?,
             SCHEDULE => self.take_schedule(reader)?,
             SUBSCRIPTION => self.take_subscription(reader)?,

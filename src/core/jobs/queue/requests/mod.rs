@@ -12,23 +12,27 @@
 //! number 1 comes again. Where that was asked before it was forgotten, and comes late, it is refused: it says at which
 //! sequence its client was unknown ([`crate::model::operation::Operation::unknown_at`]), which was before the client began, and so before it was last
 //! used. One hole is left, which no bounded table closes: a client's number 1 that is asked again once the client is forgotten
-//! is executed again, and so are its others then. No client is forgotten before so many others called that they have all
-//! [`Limits::answers`], each at most [`Limits::answers_of_client`] of them, or all the memory that the table can take.
+//! is executed again, and so are its others then. No client is forgotten before the table has all [`Limits::answers`], or
+//! all the memory that it can take. `owners` says whose go first then.
 
 mod kept;
 mod one_time;
+mod owners;
 
 pub(super) use self::kept::{Asked, CachedReply};
+pub(super) use self::owners::Owner;
 
 use std::sync::Arc;
 
 use self::kept::Kept;
 use self::one_time::OneTime;
+use self::owners::Owners;
 use super::digest::Digest;
 use super::limits::Limits;
+use crate::core::jobs::packed::Table;
 use crate::core::jobs::tree::Tree;
 use crate::core::planted::{PlantedBug, planted};
-use crate::model::codec::Malformed;
+use crate::model::codec::{Malformed, Reader};
 use crate::model::operation::work::NewIds;
 use crate::model::operation::{Executed, Rejection, RequestName};
 
@@ -41,8 +45,8 @@ const FORGOTTEN_AT_ONCE: usize = 100;
 /// One-time names can always have this part of the budget. They have more only while the clients leave it free.
 const FOR_ONE_TIME: u64 = 4;
 
-/// The answers that are kept, by client. At most [`Limits::answers`] in all: beyond, the client that was not used for
-/// longest is forgotten with all its answers.
+/// The answers that are kept, by client. At most [`Limits::answers`] in all: beyond, a client that was not used for
+/// long is forgotten with all its answers.
 #[derive(Clone, Debug)]
 pub(super) struct Requests {
     limits: Limits,
@@ -51,6 +55,9 @@ pub(super) struct Requests {
     clients: Tree<u64, Client>,
     /// When each client was last used: the way to it.
     last_used: Tree<Arc<str>, u64>,
+    /// The owner and the last use of each client that has an owner.
+    by_owner: Table<(u32, u64)>,
+    owners: Owners,
     /// All clients that were forgotten as a whole were last used up to this sequence; 0 for none.
     forgotten_through: u64,
     /// How many answers are kept in all.
@@ -68,6 +75,8 @@ pub(super) struct Requests {
 #[derive(Clone, Debug)]
 struct Client {
     name: Arc<str>,
+    /// That of its first request.
+    owner: Owner,
     /// Numbers up to this one are forgotten; 0 for none.
     forgotten_through: u64,
     /// Its last answers by rising number, all past `forgotten_through`; one at least.
@@ -91,6 +100,7 @@ pub(super) enum Judgement {
 pub(super) struct ClientRecord {
     /// Its name.
     pub(super) name: Box<str>,
+    pub(super) owner: Owner,
     /// The sequence at which it was last used.
     pub(super) last_used: u64,
     /// Its numbers up to this one are forgotten; 0 for none.
@@ -125,6 +135,8 @@ impl Requests {
             planted: None,
             clients: Tree::default(),
             last_used: Tree::default(),
+            by_owner: Table::default(),
+            owners: Owners::default(),
             forgotten_through: 0,
             answers: 0,
             ids: Tree::default(),
@@ -203,15 +215,23 @@ impl Requests {
     }
 
     /// Keeps the answer of a request that was just executed; forgets what there is no room for.
-    pub(super) fn keep(&mut self, name: &RequestName, asked: Asked, executed: &Executed) {
+    pub(super) fn keep(
+        &mut self,
+        (name, owner): (&RequestName, Owner),
+        asked: Asked,
+        executed: &Executed,
+    ) {
         let result = executed.result.as_ref().map(CachedReply::of).map_err(|rejection| *rejection);
         let kept = Kept::new(name.number, executed.sequence, asked, result)
             .expect("the answer is one of the action's");
-        let mut client = self.take(&name.client).unwrap_or_else(|| Client::new(&name.client));
+        let mut client =
+            self.take(&name.client).unwrap_or_else(|| Client::new(&name.client, owner));
+        let before = client.memory();
         self.add_answer(&mut client, kept, &result);
+        self.owners.shift(client.owner, [before, client.memory()]);
         self.put(client, executed.sequence);
         while self.answers > self.limits.answers {
-            self.forget_least_used();
+            self.forget_client();
         }
         self.fit_budget();
     }
@@ -222,22 +242,40 @@ impl Requests {
     }
 
     /// As [`Self::keep`], for a push with a one-time name.
-    pub(super) fn keep_one_time(&mut self, key: one_time::Key, executed: &Executed) {
-        self.one_time.keep(key, executed);
+    pub(super) fn keep_one_time(&mut self, key: (one_time::Key, Owner), executed: &Executed) {
+        self.one_time.keep(key, executed, &mut self.owners);
         if self.one_time.len() > self.limits.answers {
-            self.one_time.forget_oldest();
+            self.one_time.forget(&mut self.owners);
         }
         self.fit_budget();
+    }
+
+    /// Reads a part of a snapshot after its tag. See [`OneTime::take_part`].
+    pub(super) fn take_one_time(
+        &mut self,
+        reader: &mut Reader<'_>,
+        has_owners: bool,
+        last_sequence: u64,
+    ) -> Result<(), Malformed> {
+        self.one_time.take_part(reader, has_owners, last_sequence, &mut self.owners)
     }
 
     fn fit_budget(&mut self) {
         for _ in 0..FORGOTTEN_AT_ONCE {
             if self.memory() <= self.budget {
                 break;
-            } else if self.one_time.memory() > self.budget / FOR_ONE_TIME {
-                self.one_time.forget_oldest();
+            }
+            let one_time_gives_way = match self.owners.largest() {
+                Some((_, held, others)) => {
+                    held.one_time == held.all
+                        || held.one_time > self.budget.saturating_sub(others) / FOR_ONE_TIME
+                }
+                None => self.one_time.memory() > self.budget / FOR_ONE_TIME,
+            };
+            if one_time_gives_way {
+                self.one_time.forget(&mut self.owners);
             } else if self.clients.len() > 1 {
-                self.forget_least_used();
+                self.forget_client();
             } else {
                 break;
             }
@@ -270,6 +308,7 @@ impl Requests {
         let clients = self.clients.iter().filter(move |_| !missing);
         clients.map(|(last_used, client)| ClientRecord {
             name: (*client.name).into(),
+            owner: client.owner,
             last_used: *last_used,
             forgotten_through: client.forgotten_through,
             answers: client.answers.iter().map(|kept| self.record(kept)).collect(),
@@ -301,9 +340,8 @@ impl Requests {
         if self.last_used.contains_key(&*record.name) {
             return Err(Malformed("a client is there twice"));
         }
-        let before =
-            self.clients.last_key_value().map_or(self.forgotten_through, |(last, _)| *last);
-        if before >= record.last_used {
+        let before = self.clients.last_key_value().map_or(0, |(last, _)| *last);
+        if before >= record.last_used || record.last_used == self.forgotten_through {
             return Err(Malformed("the clients are not in the order of their use"));
         }
         let answers = record.answers.len() as u64;
@@ -311,7 +349,7 @@ impl Requests {
         if !(1..=most).contains(&answers) {
             return Err(Malformed("a client has no answers or too many"));
         }
-        let mut client = Client::new(&record.name);
+        let mut client = Client::new(&record.name, record.owner);
         client.forgotten_through = record.forgotten_through;
         client.answers.reserve_exact(record.answers.len());
         let mut before = record.forgotten_through;
@@ -327,6 +365,7 @@ impl Requests {
                 .ok_or(Malformed("an answer is none of its action's"))?;
             self.add_answer(&mut client, kept, result);
         }
+        self.owners.shift(client.owner, [0, client.memory()]);
         self.put(client, record.last_used);
         Ok(())
     }
@@ -357,6 +396,7 @@ impl Requests {
     fn take(&mut self, name: &str) -> Option<Client> {
         let last_used = *self.last_used.get(name)?;
         let client = self.clients.remove(&last_used)?;
+        self.by_owner.remove(&(client.owner.0, last_used));
         self.answers -= client.answers.len() as u64;
         self.digest = self.digest.wrapping_sub(client.digest(last_used));
         Some(client)
@@ -366,13 +406,23 @@ impl Requests {
         self.answers += client.answers.len() as u64;
         self.digest = self.digest.wrapping_add(client.digest(last_used));
         self.last_used.insert(Arc::clone(&client.name), last_used);
+        if client.owner != Owner::NONE {
+            self.by_owner.insert(&(client.owner.0, last_used), &());
+        }
         self.clients.insert(last_used, client);
     }
 
-    fn forget_least_used(&mut self) {
-        let (last_used, client) = self.clients.pop_first().expect("answers are of clients");
+    /// The one that was not used for longest: of the owner that must give way, if there is one. The client that has just called stays.
+    fn forget_client(&mut self) {
+        let [first, last] = [self.clients.first_key_value(), self.clients.last_key_value()]
+            .map(|it| *it.expect("answers are of clients").0);
+        let its = self.owners.largest().and_then(|(it, ..)| self.by_owner.under(&it.0).next());
+        let last_used = its.map(|(used, ())| used).filter(|it| *it != last).unwrap_or(first);
+        let client = self.clients.remove(&last_used).expect("the index has only clients");
         self.last_used.remove(&client.name);
-        self.forgotten_through = last_used;
+        self.by_owner.remove(&(client.owner.0, last_used));
+        self.owners.shift(client.owner, [client.memory(), 0]);
+        self.forgotten_through = last_used.max(self.forgotten_through);
         for kept in &client.answers {
             self.ids.remove(&kept.sequence);
         }
@@ -382,8 +432,18 @@ impl Requests {
 }
 
 impl Client {
-    fn new(name: &str) -> Self {
-        Self { name: name.into(), forgotten_through: 0, answers: Vec::new(), answers_digest: 0 }
+    fn new(name: &str, owner: Owner) -> Self {
+        let name = name.into();
+        Self { name, owner, forgotten_through: 0, answers: Vec::new(), answers_digest: 0 }
+    }
+
+    /// What it counts for with its owner, in bytes.
+    fn memory(&self) -> u64 {
+        if self.answers.is_empty() {
+            0
+        } else {
+            CLIENT_BYTES + self.answers.len() as u64 * ANSWER_BYTES
+        }
     }
 
     fn answer(&self, number: u64) -> Option<&Kept> {
@@ -424,6 +484,9 @@ impl Client {
         digest.add(last_used);
         digest.add(self.forgotten_through);
         digest.add(self.answers_digest);
+        if self.owner != Owner::NONE {
+            digest.add(self.owner.0.into());
+        }
         digest.finish()
     }
 }

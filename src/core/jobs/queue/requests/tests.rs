@@ -315,7 +315,7 @@ fn a_table_can_be_built_again_from_its_records() {
             match table.judge(name, asked, operation.unknown_at(), sequence) {
                 Judgement::Execute => {
                     let executed = first(sequence, Ok(Answer::Pushed));
-                    table.keep(name, asked, &executed);
+                    table.keep((name, Owner::named(name.client.as_bytes())), asked, &executed);
                     executed
                 }
                 Judgement::Repeat(executed) => executed,
@@ -354,7 +354,7 @@ fn records_that_no_table_has_are_malformed() {
     };
     let record = |name: &str, last_used, answers: &[AnswerRecord]| {
         let (name, answers) = (name.into(), answers.to_vec());
-        ClientRecord { name, last_used, forgotten_through: 2, answers }
+        ClientRecord { name, owner: Owner::NONE, last_used, forgotten_through: 2, answers }
     };
     let good = record("a", 5, &[answer(3, 4), answer(9, 5)]);
     let mut table = Requests::new(TINY);
@@ -424,7 +424,7 @@ fn an_answer_takes_no_more_memory_than_is_promised() {
                     let client = client.wrapping_mul(0x9e37_79b9_7f4a_7c15);
                     let name = RequestName { client: format!("{client:064x}").into(), number };
                     let executed = first(sequence, Ok(Answer::Pushed));
-                    table.keep(&name, Asked::Integer(push(1)), &executed);
+                    table.keep((&name, Owner::named(b"shop")), Asked::Integer(push(1)), &executed);
                 }
             }
             std::mem::forget(table);

@@ -14,6 +14,7 @@ impl Queues {
         let contents = Contents {
             queues: &self.queues,
             holdings: &self.holdings,
+            overdrafts: &self.overdrafts,
             quotas: &self.quotas,
             leasing: self.rankings.leasing(),
             items: self.items,
@@ -21,6 +22,30 @@ impl Queues {
             records: self.records,
         };
         Admission::new(&self.budget, &self.limits, self.level, contents)
+    }
+
+    /// An operation begins. Far from all lines, no prefix can overdraw, and measuring would only cost time.
+    pub(in crate::core::jobs::queue) fn begin_measuring(&mut self) {
+        self.budget.overdraft.size_before = self.total_size().lean;
+        let admission = self.admission();
+        let is_far = admission.used() <= admission.limit() / 2 && self.quotas.is_empty();
+        if let Admission::Today(rules) = admission
+            && !(is_far && self.overdrafts.is_empty())
+        {
+            self.overdrafts.begin(rules.small());
+        }
+    }
+
+    /// It has ended: what has grown beyond a line is owed, and what has shrunk pays that back.
+    pub(in crate::core::jobs::queue) fn end_measuring(&mut self) {
+        let (admission, mut owed) = (self.admission(), Vec::new());
+        if let Admission::Today(rules) = &admission {
+            owed.extend(
+                self.overdrafts.changed().map(|it| (it.clone(), rules.owed_by(it.as_str()))),
+            );
+        }
+        self.budget.overdraft.taken = admission.overdrawn();
+        self.overdrafts.end(owed);
     }
 
     /// The memory from which the limits follow, in bytes; none until the replicas have told it.

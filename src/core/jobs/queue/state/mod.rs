@@ -37,6 +37,7 @@ use super::requests::Requests;
 use super::size::Size;
 use super::tables::agenda::Agenda;
 use super::tables::holdings::Holdings;
+use super::tables::overdrafts::Overdrafts;
 use super::tables::queues::QueueTable;
 use super::tables::quotas::Quotas;
 use super::tables::rankings::{Ranking, Rankings};
@@ -92,6 +93,7 @@ pub struct Queues {
     pub(super) letters: Ranking,
     pub(super) rankings: Rankings,
     pub(super) holdings: Holdings,
+    pub(super) overdrafts: Overdrafts,
     pub(super) quotas: Quotas,
     pub(super) schedules: Schedules,
     pub(super) subscriptions: Subscriptions,
@@ -168,6 +170,7 @@ impl Queues {
             letters: Ranking::default(),
             rankings: Rankings::default(),
             holdings: Holdings::default(),
+            overdrafts: Overdrafts::default(),
             quotas: Quotas::default(),
             schedules: Schedules::default(),
             subscriptions: Subscriptions::default(),
@@ -214,6 +217,7 @@ impl Queues {
             letters: self.letters.clone(),
             rankings: self.rankings.clone(),
             holdings: self.holdings.clone(),
+            overdrafts: self.overdrafts.clone(),
             quotas: self.quotas.clone(),
             schedules: self.schedules.clone(),
             subscriptions: self.subscriptions.clone(),
@@ -345,6 +349,7 @@ impl Queues {
         self.untold.add_to(&mut digest);
         self.agenda.add_to(&mut digest);
         self.quotas.add_to(&mut digest);
+        self.overdrafts.add_to(&mut digest);
         digest.finish()
     }
 

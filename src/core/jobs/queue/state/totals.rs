@@ -171,6 +171,7 @@ impl Queues {
         self.rankings.shift(id, [before.size, after.size]);
         let held = |it: &Tally| Held::of_queues(it.size, it.queues, it.items);
         self.holdings.shift(name, [held(&before), held(&after)]);
+        self.overdrafts.note(name, [before.size, after.size]);
         if after.dead > before.dead {
             self.note(id, |events| events.died += after.dead - before.dead);
         }

@@ -26,12 +26,15 @@ pub(in crate::core::jobs::queue) struct Held {
     amounts: [u64; 6],
     /// The part of the memory that is for flows, in bytes.
     pub(in crate::core::jobs::queue) flows: u64,
+    /// The same for leases.
+    pub(in crate::core::jobs::queue) leases: u64,
 }
 
 impl Held {
     /// Of queues with this size.
     pub(in crate::core::jobs::queue) fn of_queues(size: Size, queues: u64, jobs: u64) -> Self {
-        Self { amounts: [size.with_leases(), size.payload, queues, 0, jobs, 0], flows: size.flows }
+        let amounts = [size.with_leases(), size.payload, queues, 0, jobs, 0];
+        Self { amounts, flows: size.flows, leases: size.leases }
     }
 
     /// Of schedules and subscriptions with this size.
@@ -40,7 +43,10 @@ impl Held {
         schedules: usize,
         subscriptions: usize,
     ) -> Self {
-        Self { amounts: [size.lean, 0, 0, schedules as u64, 0, subscriptions as u64], flows: 0 }
+        Self {
+            amounts: [size.lean, 0, 0, schedules as u64, 0, subscriptions as u64],
+            ..Self::default()
+        }
     }
 
     /// 0 for what only callers hold.
@@ -54,23 +60,30 @@ impl Held {
             *sum = *sum + after - before;
         }
         self.flows = self.flows + after.flows - before.flows;
+        self.leases = self.leases + after.leases - before.leases;
     }
 }
 
 /// A prefix as a part of some queue's name. No queue has paid for a copy of it.
 #[derive(Clone, Debug, Default)]
-struct Prefix(Arc<str>, Range<u32>);
+pub(in crate::core::jobs::queue) struct Prefix(Arc<str>, Range<u32>);
 
 impl Prefix {
-    fn of(queue: &Name) -> Self {
+    pub(super) fn of(queue: &Name) -> Self {
         let Name::Text(name) = queue else { return Self::default() };
         let (prefix, short) = (queue.prefix(), |it| u32::try_from(it).unwrap_or(0));
         let start = name.find(prefix).unwrap_or(0);
         Self(Arc::clone(name), short(start)..short(start + prefix.len()))
     }
 
-    fn as_str(&self) -> &str {
+    pub(in crate::core::jobs::queue) fn as_str(&self) -> &str {
         self.0.get(self.1.start as usize..self.1.end as usize).unwrap_or_default()
+    }
+}
+
+impl From<&str> for Prefix {
+    fn from(prefix: &str) -> Self {
+        Self(prefix.into(), 0..u32::try_from(prefix.len()).unwrap_or(0))
     }
 }
 

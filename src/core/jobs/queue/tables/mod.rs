@@ -4,6 +4,7 @@
 //! queues         the queues, by their ids
 //! agenda         the jobs that may be able to go on in their life cycle
 //! holdings       what each prefix holds
+//! overdrafts     what each prefix has grown beyond its lines
 //! quotas         what prefixes and callers can hold
 //! rankings       which queues hold the most, or are due next
 //! schedules      the schedules
@@ -15,6 +16,7 @@
 
 pub(super) mod agenda;
 pub(super) mod holdings;
+pub(super) mod overdrafts;
 pub(super) mod queues;
 pub(super) mod quotas;
 pub(super) mod rankings;

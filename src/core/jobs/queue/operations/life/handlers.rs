@@ -1,6 +1,5 @@
 //! A death gets its failure handler, once its worker has stopped and its children are settled. So leaves come first.
 
-use crate::core::jobs::queue::admission::flows::Stage;
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::item_record::ItemRecord;
 use crate::core::jobs::queue::items::value::Value;
@@ -47,8 +46,7 @@ impl Queues {
         handler: &ItemRecord,
     ) -> Result<(), Rejection> {
         let queue = self.queues.get(&id).ok_or(Rejection::NameNotFound)?;
-        self.admission().admit_items(1, [queue.name.prefix()].into_iter())?;
-        self.admission().admit_saved(handler.size() + queue.size_of_first_flow(), id, Stage::New)
+        self.admission().admit_handler(handler.size() + queue.size_of_first_flow(), id)
     }
 
     /// `then` gets the handler's id.

@@ -7,7 +7,7 @@
 //! ```
 
 use super::{
-    AGED, AGENDA, CLUSTER_ID, DELETED_CHILDREN, GROUP_RATE, RESTORED_LEASE, RESULTS, TASK,
+    AGED, AGENDA, CLUSTER_ID, DELETED_CHILDREN, GROUP_RATE, OWED, RESTORED_LEASE, RESULTS, TASK,
 };
 use crate::core::jobs::queue::items::StoredQueue;
 use crate::core::jobs::queue::items::value::Value;
@@ -37,7 +37,7 @@ impl Queues {
             TASK | RESULTS | DELETED_CHILDREN | GROUP_RATE if self.level < Level::V0_5 => {
                 Err(TOO_NEW)
             }
-            AGED | AGENDA | CLUSTER_ID | RESTORED_LEASE if self.is_frozen() => Err(TOO_NEW),
+            AGED | AGENDA | CLUSTER_ID | RESTORED_LEASE | OWED if self.is_frozen() => Err(TOO_NEW),
             _ => Ok(false),
         }
     }

@@ -279,6 +279,7 @@ fn what_sqs_needs_takes_no_more_memory_than_it_counts_for() {
         }),
         ("one-time names", |queues| {
             queues.sequence = 1 << 32;
+            internal(queues, InternalOp::Raise { level: crate::model::types::Level::HIGHEST });
             let mut random = crate::test_tools::Random::new(1);
             for _ in 0..JOBS {
                 let terms = Terms {

@@ -25,6 +25,7 @@ mod life;
 mod memory;
 mod model;
 mod moves;
+mod neighbours;
 mod options;
 mod overlaps;
 mod overrides;

@@ -6,7 +6,7 @@ use super::*;
 use crate::model::types::Level;
 
 const MEMORY: u64 = 2 << 20;
-const BOTH: [Level; 2] = [Level::V0_4, Level::V0_5];
+const LEVELS: [Level; 3] = [Level::V0_4, Level::V0_5, Level::HIGHEST];
 
 fn fill(queues: &mut Queues, queue: &str) {
     while push_hundred(queues, queue, PLAIN, 200).is_ok() {}
@@ -52,14 +52,14 @@ fn fanned_out(level: Level) -> Queues {
 #[test]
 fn commits_into_empty_queues_stay_within_the_memory() {
     let fits = |level| fanned_out(level).state_memory() <= MEMORY / 3 + MEMORY / 128;
-    assert_eq!(BOTH.map(fits), [false, true]);
+    assert_eq!(LEVELS.map(fits), [false, true, true]);
 }
 
 #[test]
 fn a_pipeline_drains_a_state_that_is_full_or_far_beyond() {
-    for level in BOTH {
+    for level in LEVELS {
         let mut queues = fanned_out(level);
-        internal(&mut queues, InternalOp::Raise { level: Level::V0_5 });
+        internal(&mut queues, InternalOp::Raise { level: level.max(Level::V0_5) });
         // The first stage takes all of the overdraft that it can.
         for label in 1..600 {
             pass_on(&mut queues, "inbox", &label.to_string());
@@ -102,7 +102,7 @@ fn dead_letters_reach_their_queue_once_there_is_room() {
         assert_eq!(count(&queues, "q"), left + 1, "the cancelled job stays");
         left == 0
     };
-    assert_eq!(BOTH.map(all_arrive), [false, true]);
+    assert_eq!(LEVELS.map(all_arrive), [false, true, true]);
 }
 
 #[test]
@@ -131,7 +131,7 @@ fn the_leases_of_one_queue_stop_no_other() {
             internal(&mut queues, InternalOp::Limit { memory });
             take(&mut queues, "other").map_or(0, |items| items.len().min(20))
         };
-        assert_eq!(BOTH.map(received), [0, expected]);
+        assert_eq!(LEVELS.map(received), [0, expected, expected]);
     }
 }
 
@@ -150,7 +150,7 @@ fn the_long_headers_of_a_number_leave_the_memory() {
         assert_eq!(queues.bodies().bytes(), 0);
         memory < 3_000
     };
-    assert_eq!(BOTH.map(is_small), [false, true]);
+    assert_eq!(LEVELS.map(is_small), [false, true, true]);
 }
 
 #[test]

@@ -17,15 +17,15 @@ fn shared() -> Queues {
     lean_at(Level::HIGHEST, MEMORY)
 }
 
-fn jobs(count: usize) -> Vec<Content> {
+pub(super) fn jobs(count: usize) -> Vec<Content> {
     vec![Content::new(NOW, Vec::new(), &[b'x'; 200]); count]
 }
 
-fn send(queues: &mut Queues, queue: &str, count: usize) -> Result<JobReply, Rejection> {
+pub(super) fn send(queues: &mut Queues, queue: &str, count: usize) -> Result<JobReply, Rejection> {
     call(queues, JobOp::Push { queue: queue.into(), items: jobs(count) })
 }
 
-fn fill(queues: &mut Queues, queue: &str) {
+pub(super) fn fill(queues: &mut Queues, queue: &str) {
     for count in [100, 10, 1] {
         while send(queues, queue, count).is_ok() {}
     }
@@ -41,7 +41,7 @@ fn work(queues: &mut Queues, queue: &str, most: u32) {
     assert_eq!(call(queues, JobOp::Ack { leases }), NONE_LOST);
 }
 
-fn quota(
+pub(super) fn quota(
     queues: &mut Queues,
     holder: &str,
     resource: Resource,
@@ -220,16 +220,22 @@ fn a_prefix_over_its_quota_drains_and_its_flows_finish() {
 }
 
 #[test]
-fn prefixes_at_their_quotas_drain_into_each_other_but_one_with_room_waits() {
+fn follow_ups_from_another_prefix_overdraw_a_quota_only_until_its_jobs_leave() {
     let mut queues = shared();
-    ["orders", "billing"].into_iter().for_each(|name| drop(send(&mut queues, name, 1)));
+    send(&mut queues, "orders", 3).unwrap();
     quota(&mut queues, "billing", Resource::Disk, 200).unwrap();
-    let acks = vec![receive(&mut queues, "orders", 1, None)[0].lease];
-    let commit =
-        JobOp::Commit { acks, pushes: vec![Batch { queue: "billing".into(), items: jobs(1) }] };
-    assert_eq!(call(&mut queues, commit.clone()), over(Resource::Disk, 200));
-    quota(&mut queues, "orders", Resource::Disk, 200).unwrap();
-    assert!(call(&mut queues, commit).is_ok());
+    let commit = |job: &Item| {
+        let items = vec![Content::new(NOW, Vec::new(), &[0; 1_000_000])];
+        JobOp::Commit {
+            acks: vec![job.lease],
+            pushes: vec![Batch { queue: "billing".into(), items }],
+        }
+    };
+    let jobs = receive(&mut queues, "orders", 2, None);
+    assert!(call(&mut queues, commit(&jobs[0])).is_ok());
+    assert_eq!(call(&mut queues, commit(&jobs[1])), over(Resource::Disk, 200));
+    work(&mut queues, "billing", 1);
+    assert!(call(&mut queues, commit(&jobs[1])).is_ok());
 }
 
 #[test]
@@ -250,10 +256,11 @@ fn over_its_quota_a_parent_has_a_limited_number_of_children() {
     quota(&mut queues, "shop", Resource::Memory, 1).unwrap();
     let lease = receive(&mut queues, "shop.a", 1, None)[0].lease;
     let mut spawn = |version: &u64| {
-        let children = vec![Batch { queue: "shop.parts".into(), items: jobs(100) }];
+        let children = vec![Batch { queue: "shop.parts".into(), items: jobs(10) }];
         call(&mut queues, JobOp::Save(Save { children, ..checkpoint(lease, *version, 1) })).is_ok()
     };
-    assert_eq!((1..50).take_while(&mut spawn).count(), 20);
+    // It has one for each KiB that they leave of the least overdraft.
+    assert!((12..16).contains(&(1..50).take_while(&mut spawn).count()));
 }
 
 #[test]

@@ -4,25 +4,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Admission;
-use super::arrivals::Load;
+use super::Frozen;
+use crate::core::jobs::queue::admission::questions::{Arrival, Load};
 use crate::core::jobs::queue::size::Size;
 use crate::model::operation::{QueueId, Rejection, Resource, is_internal, prefix_of};
 
-/// The jobs that one call brings to a queue.
-pub(in crate::core::jobs::queue) struct Arrival<'a> {
-    pub(in crate::core::jobs::queue) queue: &'a str,
-    pub(in crate::core::jobs::queue) is_new: bool,
-    /// Their place among the batches of the call, for the refusal.
-    pub(in crate::core::jobs::queue) batch: u8,
-    pub(in crate::core::jobs::queue) size: Size,
-}
-
-impl Admission<'_> {
+impl Frozen<'_> {
     /// Refuses jobs beyond a quota. Their call acks jobs of the queues `acked`, and removes what is `leaving`.
-    pub(in crate::core::jobs::queue) fn admit_to_quotas<'a>(
+    pub(super) fn admit_to_quotas<'a>(
         &self,
-        arrivals: impl Iterator<Item = Arrival<'a>>,
+        arrivals: impl Iterator<Item = &'a Arrival<'a>>,
         acked: impl Iterator<Item = QueueId>,
         leaving: &[(QueueId, Load)],
     ) -> Result<(), Rejection> {
@@ -31,7 +22,7 @@ impl Admission<'_> {
         }
         let draining: BTreeSet<_> = acked.map(|queue| self.prefix_of(queue)).collect();
         let mut sums = BTreeMap::<&str, (Size, BTreeSet<&str>)>::new();
-        for Arrival { queue, is_new, batch, size } in arrivals {
+        for &Arrival { name: queue, queue: id, batch, load: Load { size, .. }, .. } in arrivals {
             let prefix = prefix_of(queue);
             if draining.contains(prefix) {
                 continue;
@@ -41,7 +32,7 @@ impl Admission<'_> {
             if draining.iter().any(|source| self.admit_size_to_quota(source, *comes, 0).is_err()) {
                 return Ok(());
             }
-            new.extend((is_new && !is_internal(queue)).then_some(queue));
+            new.extend((id.is_none() && !is_internal(queue)).then_some(queue));
             let goes = leaving.iter().filter(|(queue, _)| self.prefix_of(*queue) == prefix);
             let more = comes.beyond(goes.map(|(_, load)| load.size).sum());
             self.admit_size_to_quota(prefix, more, batch)?;
@@ -56,7 +47,7 @@ impl Admission<'_> {
     }
 
     /// Refuses what takes a prefix beyond its quota of memory or disk.
-    pub(in crate::core::jobs::queue) fn admit_size_to_quota(
+    pub(super) fn admit_size_to_quota(
         &self,
         prefix: &str,
         more: Size,
@@ -67,7 +58,7 @@ impl Admission<'_> {
     }
 
     /// The same for so much more of one resource.
-    pub(in crate::core::jobs::queue) fn admit_to_quota(
+    pub(super) fn admit_to_quota(
         &self,
         (prefix, resource): (&str, Resource),
         more: u64,

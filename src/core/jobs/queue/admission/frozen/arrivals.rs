@@ -1,90 +1,35 @@
 //! Whether jobs fit that come by a push, a commit or a move. What the same call removes makes room for them.
 
 use std::collections::BTreeMap;
-use std::iter::Sum;
-use std::ops::AddAssign;
 
-use super::Admission;
-use super::flows::{Spawner, Stage};
+use super::Frozen;
+use super::flows::Stage;
 use super::overdraft::Credit;
+use crate::core::jobs::queue::admission::questions::{Beside, Leeway, Load};
 use crate::core::jobs::queue::size::Size;
 use crate::model::operation::{QueueId, Rejection, Resource, prefix_of};
-use crate::model::types::Level;
 
 /// By how many jobs and bytes work that cannot wait can exceed a queue's own limits.
 const BEYOND: [u64; 2] = [1_000, 16 << 20];
 
-/// A number of items, and what they count for.
-#[derive(Clone, Copy, Default)]
-pub(in crate::core::jobs::queue) struct Load {
-    pub(in crate::core::jobs::queue) items: u64,
-    pub(in crate::core::jobs::queue) size: Size,
-}
-
-impl AddAssign for Load {
-    fn add_assign(&mut self, other: Self) {
-        self.items += other.items;
-        self.size += other.size;
-    }
-}
-
-impl Sum for Load {
-    fn sum<I: Iterator<Item = Self>>(loads: I) -> Self {
-        let mut all = Self::default();
-        loads.for_each(|load| all += load);
-        all
-    }
-}
-
-/// How a call changes saved state and results, beside its items. Only the memory bounds those, not a queue's limits.
-#[derive(Clone, Default)]
-pub(in crate::core::jobs::queue) struct Beside {
-    pub(in crate::core::jobs::queue) more: Size,
-    /// The queues of the parents that start children or get results.
-    pub(in crate::core::jobs::queue) queues: Vec<QueueId>,
-    pub(in crate::core::jobs::queue) less: Option<(QueueId, Size)>,
-    /// The parent, if the call is a save with children.
-    pub(in crate::core::jobs::queue) spawner: Option<Spawner>,
-}
-
-/// How far a call can go beyond the `max_items` and `max_bytes` of a queue.
-#[derive(Clone, Copy)]
-pub(in crate::core::jobs::queue) enum Leeway {
-    None,
-    /// Dead jobs do not count. A running job would wait for their space for ever, because no worker frees it.
-    ForWork,
-    /// The same, and [`BEYOND`] more. Waiting is no cure: the worker is stopping, or the job itself holds the space.
-    Beyond,
-}
-
-impl Leeway {
-    pub(in crate::core::jobs::queue) fn of(has_lease: bool, exceeds: bool, level: Level) -> Self {
-        match has_lease && level >= Level::V0_6 {
-            false => Self::None,
-            true if exceeds => Self::Beyond,
-            true => Self::ForWork,
-        }
-    }
-}
-
 /// What a push or a commit would change.
-pub(in crate::core::jobs::queue) struct Commit<'a> {
+pub(super) struct Commit<'a> {
     /// The new items of all queues.
-    pub(in crate::core::jobs::queue) comes: Load,
+    pub(super) comes: Load,
     /// The bytes that those need, with the new queues and with what queues take for their first jobs.
-    pub(in crate::core::jobs::queue) needed: u64,
+    pub(super) needed: u64,
     /// The queues that get them and exist, and the names of the others.
-    pub(in crate::core::jobs::queue) targets: &'a [QueueId],
-    pub(in crate::core::jobs::queue) new_queues: &'a [&'a str],
-    pub(in crate::core::jobs::queue) leaving: &'a [(QueueId, Load)],
-    pub(in crate::core::jobs::queue) beside: &'a Beside,
+    pub(super) targets: &'a [QueueId],
+    pub(super) new_queues: &'a [&'a str],
+    pub(super) leaving: &'a [(QueueId, Load)],
+    pub(super) beside: &'a Beside,
     /// Whether it acks jobs.
-    pub(in crate::core::jobs::queue) finishes: bool,
+    pub(super) finishes: bool,
 }
 
-impl Admission<'_> {
+impl Frozen<'_> {
     /// Refuses a change that makes a queue grow beyond its own `max_items` or `max_bytes`. `batch` is for the refusal.
-    pub(in crate::core::jobs::queue) fn admit_to_queue(
+    pub(super) fn admit_to_queue(
         &self,
         queue: QueueId,
         [comes, goes]: [Load; 2],
@@ -113,7 +58,7 @@ impl Admission<'_> {
     }
 
     /// Refuses more items than all queues together can have. They go to queues with these prefixes.
-    pub(in crate::core::jobs::queue) fn admit_items<'a>(
+    pub(super) fn admit_items<'a>(
         &self,
         more: u64,
         mut prefixes: impl Iterator<Item = &'a str>,
@@ -127,10 +72,7 @@ impl Admission<'_> {
     }
 
     /// Refuses a push or a commit that does not fit the cluster.
-    pub(in crate::core::jobs::queue) fn admit_commit(
-        &self,
-        commit: &Commit<'_>,
-    ) -> Result<(), Rejection> {
+    pub(super) fn admit_commit(&self, commit: &Commit<'_>) -> Result<(), Rejection> {
         let Commit { leaving, beside, .. } = *commit;
         let comes = commit.comes.size + beside.more;
         let goes: Load = leaving.iter().map(|(_, load)| *load).sum();
@@ -152,7 +94,7 @@ impl Admission<'_> {
     fn admit_growth(&self, commit: &Commit<'_>, comes: Size, goes: Size) -> Result<(), Rejection> {
         let Commit { targets, leaving, beside, .. } = *commit;
         // The flows of a full queue must go on, or it would never drain. A child pays for its result.
-        if let Some(queue) = beside.queues.iter().find(|queue| self.is_large(**queue)) {
+        if let Some((queue, _)) = beside.queues.iter().find(|(queue, _)| self.is_large(*queue)) {
             self.admit_saved(comes.beyond(goes), *queue, Stage::Begun)?;
         }
         // Otherwise commits could move the last tenth from small queues into a large one.
@@ -197,7 +139,7 @@ impl Admission<'_> {
     }
 
     /// Refuses items that do not fit the queue to which they move. They free so much in the one that they leave.
-    pub(in crate::core::jobs::queue) fn admit_move(
+    pub(super) fn admit_move(
         &self,
         [from, to]: [QueueId; 2],
         comes: Load,

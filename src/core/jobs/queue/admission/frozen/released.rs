@@ -2,7 +2,7 @@
 //!
 //! A new cluster does not come here with a call: it sets its level and its limit first (`service/upgrade.rs`).
 
-use super::Admission;
+use super::Frozen;
 use crate::core::jobs::queue::size::Size;
 use crate::model::operation::QueueId;
 use crate::model::types::Level;
@@ -19,7 +19,7 @@ pub(super) enum Release {
 }
 
 impl Release {
-    /// None if today's rules hold.
+    /// None from release 0.5.0 on.
     pub(super) fn of(level: Level, memory: Option<u64>) -> Option<Self> {
         match memory {
             None => Some(Self::V0_2 { counts_tasks: level >= Level::V0_5 }),
@@ -41,7 +41,7 @@ impl Release {
         if self == Self::V0_4 { size.with_leases() + size.notes } else { size.memory }
     }
 
-    pub(super) fn limit(self, state: &Admission<'_>) -> u64 {
+    pub(super) fn limit(self, state: &Frozen<'_>) -> u64 {
         match self {
             Self::V0_2 { .. } => state.limits.bytes,
             Self::V0_3 => state.memory() / 5,
@@ -49,7 +49,7 @@ impl Release {
         }
     }
 
-    pub(super) fn last_tenth(self, state: &Admission<'_>) -> Option<(u64, u64)> {
+    pub(super) fn last_tenth(self, state: &Frozen<'_>) -> Option<(u64, u64)> {
         (self == Self::V0_4).then(|| (state.memory() / 3, state.memory() / 3 / 100))
     }
 
@@ -57,7 +57,7 @@ impl Release {
         if self == (Self::V0_2 { counts_tasks: true }) { u64::MAX } else { 0 }
     }
 
-    pub(super) fn room_for_notes(self, state: &Admission<'_>) -> u64 {
+    pub(super) fn room_for_notes(self, state: &Frozen<'_>) -> u64 {
         match self {
             Self::V0_2 { .. } => state.limit().saturating_sub(state.used()),
             // A disk's limit does not lower this.
@@ -68,7 +68,7 @@ impl Release {
         }
     }
 
-    pub(super) fn most_notes(self, state: &Admission<'_>) -> u64 {
+    pub(super) fn most_notes(self, state: &Frozen<'_>) -> u64 {
         match self {
             Self::V0_4 => {
                 (state.memory() / 4).saturating_sub(state.used()).max(state.memory() / 32)
@@ -78,12 +78,12 @@ impl Release {
     }
 
     /// Whether the records of so many hand-outs can name their worker.
-    pub(super) fn admits_worker(self, state: &Admission<'_>, name: &str, count: u32) -> bool {
+    pub(super) fn admits_worker(self, state: &Frozen<'_>, name: &str, count: u32) -> bool {
         u64::from(count) * Size::of_notes(None, Some(name)).memory <= self.room_for_notes(state)
     }
 
     /// How many bytes the new records of a queue's hand-outs can take. None if it can hand out nothing.
-    pub(super) fn room_for_records(self, state: &Admission<'_>, queue: QueueId) -> Option<u64> {
+    pub(super) fn room_for_records(self, state: &Frozen<'_>, queue: QueueId) -> Option<u64> {
         let (memory, contents) = (state.memory(), &state.contents);
         if self != Self::V0_4 {
             let always = (memory / 20).saturating_sub(contents.records);
@@ -96,11 +96,6 @@ impl Release {
         let left =
             (memory / 32 / if has_half { 2 } else { 1 }).checked_sub(contents.size.leases)?;
         Some(left.saturating_sub(contents.size.integers))
-    }
-
-    /// What a new record needs of that room.
-    pub(super) fn counted_for_record(self, size: Size) -> u64 {
-        if self == Self::V0_4 { size.integers } else { self.counted(size) }
     }
 
     /// Whether items that have a record are handed out ahead of one that has no room for its own.

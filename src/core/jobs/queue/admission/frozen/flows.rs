@@ -1,12 +1,12 @@
-//! Whether a flow can begin, or start more children (docs/internals/flows.md, Memory).
+//! Whether a flow can begin, or start more children.
 //!
 //! Children and saved state pay ahead for all that they need to finish. So only what begins is refused, and a backlog of flows
 //! cannot fill the memory that it needs to drain.
 
-use super::Admission;
+use super::Frozen;
 use super::overdraft::Credit;
+use crate::core::jobs::queue::admission::questions::Spawner;
 use crate::core::jobs::queue::size::Size;
-use crate::model::operation::work::Link;
 use crate::model::operation::{QueueId, Rejection};
 use crate::model::types::Level;
 
@@ -17,7 +17,7 @@ const FOR_EACH_CHILD: u64 = 1 << 10;
 
 /// How many eighths of the reserve a lone prefix can use. Each stage gets more than the one before, which it frees.
 #[derive(Clone, Copy)]
-pub(in crate::core::jobs::queue) enum Stage {
+pub(super) enum Stage {
     /// A job's first save, an early signal, or a failure handler.
     New = 2,
     /// The children of a job that has no parent.
@@ -26,33 +26,20 @@ pub(in crate::core::jobs::queue) enum Stage {
     Begun = 4,
 }
 
-/// A job that starts children.
-#[derive(Clone, Copy)]
-pub(in crate::core::jobs::queue) struct Spawner {
-    pub(in crate::core::jobs::queue) job: Link,
-    pub(in crate::core::jobs::queue) is_child: bool,
-    /// Whether it has started children before.
-    pub(in crate::core::jobs::queue) is_parent: bool,
-    /// Whether the other jobs of its group wait while it snoozes.
-    pub(in crate::core::jobs::queue) holds_up_group: bool,
-    /// Its live children, in all queues.
-    pub(in crate::core::jobs::queue) live: u64,
-}
-
-impl Admission<'_> {
+impl Frozen<'_> {
     /// Whether the rules of this file hold. Release 0.5.0 admitted children like pushes, and had only the last stage.
-    pub(in crate::core::jobs::queue) fn paces_flows(&self) -> bool {
+    pub(super) fn paces_flows(&self) -> bool {
         self.level >= Level::V0_6 && self.has_overdraft()
     }
 
     /// Whether flows hold so much memory that parents take turns, or soon will.
-    pub(in crate::core::jobs::queue) fn has_many_flows(&self) -> bool {
+    pub(super) fn has_many_flows(&self) -> bool {
         self.paces_flows() && self.used() + 2 * self.contents.size.flows > self.limit()
     }
 
     /// Refuses more saved state in a queue if it does not fit. A job with steps must save before it can finish, so even a large queue
     /// has a part of the last tenth for that. Otherwise a full one could never drain.
-    pub(in crate::core::jobs::queue) fn admit_saved(
+    pub(super) fn admit_saved(
         &self,
         more: Size,
         queue: QueueId,

@@ -4,7 +4,7 @@
 //! queues come last. Release 0.5.0 kept the whole reserve for small queues and flows, whoever held them.
 
 use super::flows::Stage;
-use super::{Admission, FOR_ITEMS, FOR_LEASES, LAST};
+use super::{FOR_ITEMS, FOR_LEASES, Frozen, LAST};
 use crate::model::operation::{QueueId, Resource, most_for_all};
 use crate::model::types::Level;
 
@@ -18,7 +18,7 @@ const LEAST_OF_LARGE: u64 = 8;
 /// Turns follow only this part of what is left beyond the end of a lone prefix. Longer ones would crowd out the senders of larger prefixes.
 const TURNS_BEYOND: u64 = 4;
 
-impl Admission<'_> {
+impl Frozen<'_> {
     fn has_shares(&self) -> bool {
         self.level >= Level::V0_6 && self.released.is_none()
     }
@@ -75,7 +75,7 @@ impl Admission<'_> {
     }
 
     /// Whether a prefix can have `more` of something that is counted, while all together have `total`.
-    pub(in crate::core::jobs::queue) fn counts_fit(
+    pub(super) fn counts_fit(
         &self,
         (prefix, resource): (&str, Resource),
         [total, more]: [u64; 2],

@@ -2,7 +2,8 @@
 
 use super::overdraft::Credit;
 use super::released::Release;
-use super::{Admission, FOR_LEASES};
+use super::{FOR_LEASES, Frozen};
+use crate::core::jobs::queue::admission::questions::HandOutRoom;
 use crate::core::jobs::queue::size::Size;
 use crate::model::operation::QueueId;
 
@@ -11,44 +12,24 @@ const FEW: u64 = 16;
 /// For so many bytes of M, one more queue can always lease one job. Such a lease takes at most 4 KiB.
 const FOR_EACH_SINGLE_LEASE: u64 = 1 << 20;
 
-/// What the hand-outs of one queue can take.
-#[derive(Clone, Copy)]
-pub(in crate::core::jobs::queue) struct HandOutRoom {
-    /// It can hand out items until its leases have grown by so many bytes.
-    pub(in crate::core::jobs::queue) for_leases: u64,
-    /// The bytes for the records that no push has paid for.
-    for_records: u64,
-    released: Option<Release>,
-}
-
-impl HandOutRoom {
-    /// What is left after a hand-out whose record needs this. None if that does not fit.
-    pub(in crate::core::jobs::queue) fn after(self, needs: Size) -> Option<Self> {
-        let needs = self.released.map_or(needs.integers, |it| it.counted_for_record(needs));
-        Some(Self { for_records: self.for_records.checked_sub(needs)?, ..self })
-    }
-
-    /// Whether items that have a record go ahead of one that does not fit. They need no room, and finishing them makes some.
-    pub(in crate::core::jobs::queue) fn lets_overtake(self) -> bool {
-        self.released.is_none_or(Release::lets_overtake)
-    }
-}
-
-impl Admission<'_> {
+impl Frozen<'_> {
     /// None if the queue can begin no lease.
-    pub(in crate::core::jobs::queue) fn room_for_hand_outs(
-        &self,
-        queue: QueueId,
-    ) -> Option<HandOutRoom> {
+    pub(super) fn room_for_hand_outs(&self, queue: QueueId) -> Option<HandOutRoom> {
         let (for_leases, for_records) = match self.released {
             Some(release) => (u64::MAX, release.room_for_records(self, queue)?),
             None => (self.room_for_leases(queue), self.room_for_integers(queue)),
         };
-        (for_leases > 0).then_some(HandOutRoom { for_leases, for_records, released: self.released })
+        let counted: fn(Size) -> u64 = match self.released {
+            Some(Release::V0_2 { .. }) => |size| size.prepaid,
+            Some(Release::V0_3) => |size| size.memory,
+            Some(Release::V0_4) | None => |size| size.integers,
+        };
+        let lets_overtake = self.released.is_none_or(Release::lets_overtake);
+        (for_leases > 0).then_some(HandOutRoom { for_leases, for_records, counted, lets_overtake })
     }
 
     /// Whether the records of so many hand-outs can name their worker.
-    pub(in crate::core::jobs::queue) fn admits_worker(&self, name: &str, count: u32) -> bool {
+    pub(super) fn admits_worker(&self, name: &str, count: u32) -> bool {
         self.released.is_none_or(|release| release.admits_worker(self, name, count))
     }
 

@@ -4,7 +4,8 @@
 //! The **overdraft** is what the state has grown while it was beyond its limit, without leases and notes. It is measured after
 //! each operation, so no kind of growth escapes it. A lower limit adds nothing to it, so a state far beyond its limit drains too.
 
-use super::{Admission, FOR_ITEMS};
+use super::{FOR_ITEMS, Frozen};
+use crate::core::jobs::queue::admission::Overdraft;
 
 /// The overdraft can have this part of M, and at least so many bytes.
 const FOR_OVERDRAFT: u64 = 256;
@@ -23,23 +24,14 @@ pub(super) enum Credit {
     Full = 4,
 }
 
-/// Both amounts are in bytes.
-#[derive(Clone, Copy, Debug, Default)]
-pub(in crate::core::jobs::queue) struct Overdraft {
-    /// As of the end of the last operation.
-    pub(in crate::core::jobs::queue) taken: u64,
-    /// The size at the start of the present one. No part of the state.
-    pub(in crate::core::jobs::queue) size_before: u64,
-}
-
-impl Admission<'_> {
+impl Frozen<'_> {
     /// Whether there is an overdraft. Work that does not fit can then wait for it, because workers pay it back.
-    pub(in crate::core::jobs::queue) fn has_overdraft(&self) -> bool {
+    pub(super) fn has_overdraft(&self) -> bool {
         self.released.is_none()
     }
 
     /// The overdraft, with what the present operation has added so far, in bytes.
-    pub(in crate::core::jobs::queue) fn overdrawn(&self) -> u64 {
+    pub(super) fn overdrawn(&self) -> u64 {
         let Overdraft { taken, size_before } = self.budget.overdraft;
         if !self.has_overdraft() {
             return taken;
