@@ -15,6 +15,8 @@ use crate::model::operation::work::job_event::JobEvent;
 pub(super) const LARGE: u64 = 4;
 /// A segment can lose the events of so many prefixes, and then only goes as a whole.
 const MOST_LOST: usize = 16;
+/// A file takes whole blocks of so many bytes.
+pub(super) const BLOCK: u64 = 4 << 10;
 /// About how many bytes an event takes besides its texts.
 const EVENT: usize = 16;
 
@@ -30,7 +32,8 @@ pub(super) struct Holders {
 impl Holders {
     /// Whether taking out the events of this prefix is worth writing the segment again.
     pub(super) fn can_lose(&self, prefix: u64) -> bool {
-        self.lost.len() < MOST_LOST && self.large.iter().any(|(its, _)| *its == prefix)
+        self.lost.len() < MOST_LOST
+            && self.large.iter().any(|(its, bytes)| *its == prefix && *bytes >= BLOCK)
     }
 
     pub(super) fn encode(&self, writer: &mut Writer<'_>) {

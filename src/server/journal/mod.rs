@@ -225,16 +225,16 @@ impl Journal {
         ListEventsResponse { enabled: true, has_bodies: self.0.has_bodies, ..page }
     }
 
-    /// A segment that is written again during a search can show as a gap. So the search is then repeated, a few times.
+    /// A segment that is written again during a search can show a false gap, or hide a true one. So the search is then repeated, a few times.
     fn read(&self, search: &Search, now: u64) -> ListEventsResponse {
         let mut tries = 0;
         loop {
             let store = self.flushed(now);
             let (catalog, rewrites) = (store.catalog(), store.rewrites);
             drop(store);
-            let (page, was_cut) = search.run(&self.0.folder, catalog, now);
+            let page = search.run(&self.0.folder, catalog, now);
             tries += 1;
-            if !was_cut || tries == TRIES || locked(&self.0.store).rewrites == rewrites {
+            if tries == TRIES || locked(&self.0.store).rewrites == rewrites {
                 return page;
             }
         }

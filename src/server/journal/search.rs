@@ -55,17 +55,10 @@ struct Page {
     durations: Durations,
     /// Where the search has stopped, if that is before its end.
     stop: Option<Position>,
-    was_cut: bool,
 }
 
 impl Search {
-    /// Also gives whether a file had less than the catalog says.
-    pub(super) fn run(
-        &self,
-        folder: &Path,
-        mut catalog: Catalog,
-        now: u64,
-    ) -> (ListEventsResponse, bool) {
+    pub(super) fn run(&self, folder: &Path, mut catalog: Catalog, now: u64) -> ListEventsResponse {
         let prefix = prefix_hash(&Name::from(&*self.name));
         catalog.segments.retain(|segment| !segment.holders.lost.contains(&prefix));
         let (mut page, begun, count) = (Page::default(), Instant::now(), catalog.segments.len());
@@ -87,15 +80,14 @@ impl Search {
         }
         page.durations.fill(folder, &catalog.segments, &mut page.events);
         catalog.segments.retain(|segment| !segment.span.covered.is_empty());
-        let response = ListEventsResponse {
+        ListEventsResponse {
             events: page.events,
             next_page_token: page.stop.map(|stop| stop.to_string()).unwrap_or_default(),
             end_position: catalog.end.to_string(),
             start_time_ms: catalog.segments.first().map_or(0, |first| first.span.times[0]),
             gaps: gaps(&catalog, now),
             ..ListEventsResponse::default()
-        };
-        (response, page.was_cut)
+        }
     }
 
     /// Whether a span has positions and times that are still to search.
@@ -129,7 +121,6 @@ impl Search {
         let mut blocks: Vec<_> = blocks(&file).collect();
         let Span { covered, times } = &mut segment.span;
         let whole = blocks.last().map(|last| (last.span.covered.end, last.span.times[1]));
-        page.was_cut |= whole.is_none_or(|(end, _)| end != covered.end);
         (covered.end, times[1]) = whole.unwrap_or((covered.start, times[0]));
         if !self.oldest_first {
             blocks.reverse();

@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 
 use super::bloom::Bloom;
 use super::frame::{frame, frames};
-use super::holders::{Holders, QueueShares};
+use super::holders::{BLOCK, Holders, QueueShares};
 use crate::model::codec::{Malformed, Reader, Writer};
 use crate::model::operation::QueueId;
 use crate::model::operation::work::job_event::{JobEvent, Position, Stamp, Subject, events_in};
@@ -102,7 +102,7 @@ impl Segment {
         name.strip_prefix(EVENTS).or_else(|| name.strip_prefix(INDEX))?.parse().ok()
     }
 
-    /// Reads a segment's index, or else makes that again. None if the segment has no whole block.
+    /// Reads a segment's index, or else makes that again. None if the segment has no whole block, or only that index knew its losses.
     pub(super) fn load(folder: &Path, number: u64) -> Option<Self> {
         let [events, index] = paths(folder, number);
         let length = fs::metadata(&events).ok()?.len();
@@ -116,7 +116,7 @@ impl Segment {
         };
         indexed().or_else(|| {
             let (file, mut bloom) = (read(&events, LONGEST), Bloom::new());
-            let mut span = blocks(&file).next()?.span;
+            let mut span = blocks(&file).next().filter(|it| !it.span.covered.is_empty())?.span;
             for block in blocks(&file) {
                 span.extend(&block.span);
                 block.events().for_each(|(_, subject, event)| bloom.add(subject.queue.id, &event));
@@ -129,7 +129,7 @@ impl Segment {
 
     /// What it takes of the disk, in bytes.
     pub(super) fn size(&self) -> u64 {
-        [self.length, self.index_length].iter().map(|length| length.next_multiple_of(4 << 10)).sum()
+        [self.length, self.index_length].iter().map(|length| length.next_multiple_of(BLOCK)).sum()
     }
 
     /// Its file of events, as far as that can be read.
@@ -152,7 +152,7 @@ impl Segment {
 
     /// Gives its files one block in place of all that they have. The events of the prefixes `lost` were left out of that.
     ///
-    /// The index comes first. So after a crash in between, it does not fit the old events, and those have lost nothing.
+    /// An empty block comes first. So even without its index, the file does not pass for whole.
     pub(super) fn replace(
         &self,
         folder: &Path,
@@ -163,11 +163,12 @@ impl Segment {
         let ([events, _], draft) = (paths(folder, self.number), folder.join(DRAFT));
         let mut open = OpenSegment::create_at(&draft, self.number, &block.span)?;
         open.segment.holders.lost = lost;
-        let written = open.append(block, queues).and_then(|()| {
-            let segment = open.close(folder);
-            fs::rename(&draft, events).map(|()| segment)
-        });
-        written.inspect_err(|_| delete_draft(folder))
+        let mark = Block { span: open.segment.span.clone(), bytes: &[] };
+        (open.append(&mark, []))
+            .and_then(|()| open.append(block, queues))
+            .and_then(|()| fs::rename(&draft, events))
+            .inspect_err(|_| delete_draft(folder))?;
+        Ok(open.close(folder))
     }
 
     /// A failure only makes searches slower, and lets the segment go only as a whole.

@@ -153,12 +153,13 @@ impl Store {
         // What cannot fit is dropped, and must not push out all the rest.
         let more = if more > self.limit { 0 } else { more };
         let (most, oldest) = (self.limit.min(spare), now.saturating_sub(self.time()));
+        // Rewriting takes time, and a disk that fills up needs its space at once.
+        let last_rewrite = self.rewrites + PARTS;
         while let Some(first) = self.closed.front().or_else(|| Some(&self.open.as_ref()?.segment))
             && (self.size() + more > most || first.span.times[1] < oldest)
         {
             let (number, is_too_old) = (first.number, first.span.times[1] < oldest);
-            // A disk that fills up needs its space at once.
-            if !is_too_old && self.size() <= most.saturating_mul(2) && self.thin().is_some() {
+            if !is_too_old && self.rewrites < last_rewrite && self.thin().is_some() {
                 continue;
             }
             delete(&self.folder, number);

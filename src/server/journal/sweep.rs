@@ -49,9 +49,12 @@ impl Journal {
     /// Blocks.
     pub(crate) fn sweep(&self, sought: &Sought, now: u64) -> Swept {
         let (segments, folder) = (self.flushed(now).catalog().segments, &self.0.folder);
-        let whole = segments.rsplit(|it| !it.holders.lost.is_empty()).next().unwrap_or_default();
-        let mut runs = whole.chunk_by(|one, next| one.span.covered.end == next.span.covered.start);
-        let whole_since = runs.next_back().map_or(0, |run| run[0].span.times[0]);
+        let mut runs =
+            segments.chunk_by(|one, next| one.span.covered.end == next.span.covered.start);
+        let whole_since = runs.next_back().map_or(0, |run| {
+            let thinned = run.iter().rfind(|it| !it.holders.lost.is_empty());
+            thinned.map_or(run[0].span.times[0], |it| it.span.times[1])
+        });
         let mut swept = Swept { whole_since, ..Swept::default() };
         for segment in segments.iter().rev().filter(|it| sought.is_left(it.span.covered.start)) {
             if segment.read_bloom(folder).is_none_or(|bloom| sought.may_be_in(&bloom)) {

@@ -17,7 +17,7 @@ pub(super) fn choose(segments: &[Segment]) -> Option<(usize, u64)> {
     for (prefix, bytes) in segments.iter().flat_map(|it| &it.holders.large) {
         *sums.entry(*prefix).or_default() += bytes;
     }
-    let all: u64 = segments.iter().map(|it| it.length).sum();
+    let all: u64 = segments.iter().map(Segment::size).sum();
     let (bytes, prefix) = sums.into_iter().map(|(prefix, bytes)| (bytes, prefix)).max()?;
     let place = segments.iter().position(|it| it.holders.can_lose(prefix))?;
     (bytes > all / LARGE).then_some((place, prefix))

@@ -43,3 +43,15 @@ fn the_failures_of_one_prefix_remove_no_event_of_another() {
     rig.journal.flush(START + 2 * 3_600_000);
     assert_eq!(rig.files(), [] as [PathBuf; 0], "what was kept has its age like all else");
 }
+
+#[test]
+fn a_loss_stays_a_gap_when_the_indexes_are_gone() {
+    let mut rig = Rig::new(Retention { time: Duration::from_secs(3_600), size: Some(SIZE) });
+    flood(&mut rig, 0..1_000);
+    rig.reopen();
+    let is_index = |path: &PathBuf| path.to_string_lossy().contains("index-");
+    rig.files().into_iter().filter(is_index).for_each(|path| fs::remove_file(path).unwrap());
+    rig.reopen();
+    // This also checks that a gap covers each of them.
+    assert_ne!(rig.missing_of(rig.everything("hooks")), []);
+}
