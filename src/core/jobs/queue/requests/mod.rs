@@ -243,9 +243,9 @@ impl Requests {
 
     /// As [`Self::keep`], for a push with a one-time name.
     pub(super) fn keep_one_time(&mut self, key: (one_time::Key, Owner), executed: &Executed) {
-        self.one_time.keep(key, executed, &mut self.owners);
+        self.one_time.keep(key, executed);
         if self.one_time.len() > self.limits.answers {
-            self.one_time.forget(&mut self.owners);
+            self.one_time.forget();
         }
         self.fit_budget();
     }
@@ -257,7 +257,7 @@ impl Requests {
         has_owners: bool,
         last_sequence: u64,
     ) -> Result<(), Malformed> {
-        self.one_time.take_part(reader, has_owners, last_sequence, &mut self.owners)
+        self.one_time.take_part(reader, has_owners, last_sequence)
     }
 
     fn fit_budget(&mut self) {
@@ -265,15 +265,8 @@ impl Requests {
             if self.memory() <= self.budget {
                 break;
             }
-            let one_time_gives_way = match self.owners.largest() {
-                Some((_, held, others)) => {
-                    held.one_time == held.all
-                        || held.one_time > self.budget.saturating_sub(others) / FOR_ONE_TIME
-                }
-                None => self.one_time.memory() > self.budget / FOR_ONE_TIME,
-            };
-            if one_time_gives_way {
-                self.one_time.forget(&mut self.owners);
+            if self.one_time.memory() > self.budget / FOR_ONE_TIME {
+                self.one_time.forget();
             } else if self.clients.len() > 1 {
                 self.forget_client();
             } else {
@@ -416,7 +409,8 @@ impl Requests {
     fn forget_client(&mut self) {
         let [first, last] = [self.clients.first_key_value(), self.clients.last_key_value()]
             .map(|it| *it.expect("answers are of clients").0);
-        let its = self.owners.largest().and_then(|(it, ..)| self.by_owner.under(&it.0).next());
+        let large = self.clients.get(&first).and_then(|it| self.owners.giving_way(it.owner));
+        let its = large.and_then(|owner| self.by_owner.under(&owner.0).next());
         let last_used = its.map(|(used, ())| used).filter(|it| *it != last).unwrap_or(first);
         let client = self.clients.remove(&last_used).expect("the index has only clients");
         self.last_used.remove(&client.name);

@@ -24,6 +24,7 @@ pub(in crate::core::jobs::queue) struct OneTime {
     answers: Table<u64, (Answer, u32)>,
     /// The owner and the sequence of each answer that has an owner.
     by_owner: Table<(u32, u64)>,
+    owners: Owners,
     /// The sequence of the last answer that this process has forgotten. No part of the state.
     pub(super) forgotten_through: u64,
 }
@@ -50,12 +51,7 @@ impl OneTime {
         Some(Executed { sequence, duplicate: true, result: Ok(Reply::Job(reply)) })
     }
 
-    pub(super) fn keep(
-        &mut self,
-        (key, owner): (Key, Owner),
-        executed: &Executed,
-        owners: &mut Owners,
-    ) {
+    pub(super) fn keep(&mut self, (key, owner): (Key, Owner), executed: &Executed) {
         let (first, skipped) = match &executed.result {
             Ok(Reply::Job(JobReply::Pushed { first })) => (*first, 0),
             Ok(Reply::Job(JobReply::Stored(ids))) => (ids.firsts[0], ids.skipped),
@@ -64,17 +60,12 @@ impl OneTime {
         };
         let half = |bits: u128| u64::try_from(bits & u128::from(u64::MAX)).unwrap_or_default();
         let answer = (key, first, (half(skipped >> 64), half(skipped)));
-        self.insert(executed.sequence, (answer, owner), owners);
+        self.insert(executed.sequence, (answer, owner));
     }
 
     /// False if the key or the sequence was there before.
-    fn insert(
-        &mut self,
-        sequence: u64,
-        (answer, owner): (Answer, Owner),
-        owners: &mut Owners,
-    ) -> bool {
-        owners.shift_one_time(owner, [0, ANSWER_BYTES]);
+    fn insert(&mut self, sequence: u64, (answer, owner): (Answer, Owner)) -> bool {
+        self.owners.shift(owner, [0, ANSWER_BYTES]);
         if owner != Owner::NONE {
             self.by_owner.insert(&(owner.0, sequence), &());
         }
@@ -83,14 +74,16 @@ impl OneTime {
     }
 
     /// Forgets the oldest answer: of the owner that must give way, if there is one.
-    pub(super) fn forget(&mut self, owners: &mut Owners) {
-        let its = owners.largest().and_then(|(owner, ..)| self.by_owner.under(&owner.0).next());
+    pub(super) fn forget(&mut self) {
+        let Some((_, (_, oldest))) = self.answers.iter().next() else { return };
+        let large = self.owners.giving_way(Owner(oldest));
+        let its = large.and_then(|owner| self.by_owner.under(&owner.0).next());
         let oldest = self.answers.iter_from(&its.map_or(0, |(sequence, ())| sequence)).next();
         if let Some((sequence, ((key, ..), owner))) = oldest {
             self.answers.remove(&sequence);
             self.sequences.remove(&key);
             self.by_owner.remove(&(owner, sequence));
-            owners.shift_one_time(Owner(owner), [ANSWER_BYTES, 0]);
+            self.owners.shift(Owner(owner), [ANSWER_BYTES, 0]);
             self.forgotten_through = sequence.max(self.forgotten_through);
         }
     }
@@ -137,14 +130,13 @@ impl OneTime {
         reader: &mut Reader<'_>,
         has_owners: bool,
         last_sequence: u64,
-        owners: &mut Owners,
     ) -> Result<(), Malformed> {
         loop {
             let (sequence, key) = (reader.varint()?, (reader.varint()?, reader.varint()?));
             let answer = (key, reader.varint()?, (reader.varint()?, reader.varint()?));
             let owner = if has_owners { Owner::decode(reader)? } else { Owner::NONE };
             let is_possible = (1..=last_sequence).contains(&sequence) && answer.1 < 1 << 62;
-            if !is_possible || !self.insert(sequence, (answer, owner), owners) {
+            if !is_possible || !self.insert(sequence, (answer, owner)) {
                 return Err(Malformed(
                     "the answer of a one-time name is impossible, or there twice",
                 ));

@@ -15,7 +15,7 @@ const LARGE: u64 = 4;
 pub(in crate::core::jobs::queue) struct Owner(pub(in crate::core::jobs::queue) u32);
 
 impl Owner {
-    /// That of the answers which earlier releases have kept. Those are the oldest.
+    /// That of the answers which earlier releases have kept. Those go in the order of their age.
     pub(in crate::core::jobs::queue) const NONE: Self = Self(0);
 
     /// This decides what is executed.
@@ -32,51 +32,30 @@ impl Owner {
     }
 }
 
-/// How many bytes the answers of each owner take. It follows from the answers, so no snapshot has it.
+/// How many bytes each owner has of one kind of answers. It follows from the answers, so no snapshot has it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Owners {
-    held: Tree<Owner, Held>,
+    held: Tree<Owner, u64>,
     ranking: TreeSet<(u64, Owner)>,
     total: u64,
 }
 
-/// In bytes.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Held {
-    pub(super) all: u64,
-    /// The part of that for one-time names.
-    pub(super) one_time: u64,
-}
-
 impl Owners {
-    /// A client of this owner took the first amount, and takes the second.
-    pub(super) fn shift(&mut self, owner: Owner, bytes: [u64; 2]) {
-        self.change(owner, bytes, false);
-    }
-
-    /// The same for a one-time name.
-    pub(super) fn shift_one_time(&mut self, owner: Owner, bytes: [u64; 2]) {
-        self.change(owner, bytes, true);
-    }
-
-    fn change(&mut self, owner: Owner, [before, after]: [u64; 2], is_one_time: bool) {
+    /// Something of this owner took the first amount, and takes the second.
+    pub(super) fn shift(&mut self, owner: Owner, [before, after]: [u64; 2]) {
         if before == after {
             return;
         }
         let held = self.held.get_or_default(&owner);
-        self.ranking.remove(&(held.all, owner));
-        held.all = held.all + after - before;
-        if is_one_time {
-            held.one_time = held.one_time + after - before;
-        }
-        self.ranking.insert((held.all, owner));
+        self.ranking.remove(&(*held, owner));
+        *held = *held + after - before;
+        self.ranking.insert((*held, owner));
         self.total = self.total + after - before;
     }
 
-    /// The owner that must give way, what it holds, and what the others hold.
-    pub(super) fn largest(&self) -> Option<(Owner, Held, u64)> {
+    /// The owner that must give way in place of the one that has the oldest answer.
+    pub(super) fn giving_way(&self, oldest: Owner) -> Option<Owner> {
         let (bytes, owner) = *self.ranking.last()?;
-        let is_large = owner != Owner::NONE && bytes > self.total / LARGE;
-        Some((owner, *self.held.get(&owner)?, self.total - bytes)).filter(|_| is_large)
+        (oldest != Owner::NONE && bytes > self.total / LARGE).then_some(owner)
     }
 }
