@@ -65,7 +65,9 @@ impl Overdrafts {
     /// The operation has ended, and those prefixes owe so much.
     pub(in crate::core::jobs::queue) fn end(&mut self, owed: Vec<(Prefix, Amounts)>) {
         self.measured = None;
-        owed.into_iter().for_each(|(prefix, amounts)| drop(self.set(prefix, amounts)));
+        for (prefix, amounts) in owed {
+            self.set(prefix, amounts);
+        }
     }
 
     /// Gives what the prefix owed before.

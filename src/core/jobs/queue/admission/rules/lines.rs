@@ -117,8 +117,23 @@ impl Rules<'_> {
         }
     }
 
-    /// What a call asks of the lines of each prefix, and of the line of all. What it frees counts only for its own prefix.
+    /// What a call asks of the lines of each prefix, and of the line of all.
     pub(super) fn demands(&self, changes: &[Change<'_>]) -> Vec<Demand> {
+        let mut demands = self.demands_of_prefixes(changes);
+        let Change { comes, goes, of_its_kind, behind, batch, .. } = sum_of(changes);
+        let (line, more) = (self.line_of_all(), comes.beyond(goes).lean);
+        demands.push(Demand {
+            line,
+            more,
+            of_its_kind: of_its_kind.lean,
+            behind: behind.lean,
+            batch,
+        });
+        demands
+    }
+
+    /// What a call frees counts only for its own prefix.
+    pub(super) fn demands_of_prefixes(&self, changes: &[Change<'_>]) -> Vec<Demand> {
         let mut by_prefix = BTreeMap::<&str, Vec<Change<'_>>>::new();
         changes.iter().for_each(|it| by_prefix.entry(it.prefix).or_default().push(*it));
         let mut demands = Vec::new();
@@ -145,15 +160,6 @@ impl Rules<'_> {
                 },
             ));
         }
-        let Change { comes, goes, of_its_kind, behind, batch, .. } = sum_of(changes);
-        let (line, more) = (self.line_of_all(), comes.beyond(goes).lean);
-        demands.push(Demand {
-            line,
-            more,
-            of_its_kind: of_its_kind.lean,
-            behind: behind.lean,
-            batch,
-        });
         demands
     }
 

@@ -6,8 +6,9 @@ use std::collections::BTreeSet;
 
 use super::Rules;
 use super::lines::{Change, Demand};
-use crate::core::jobs::queue::admission::questions::{Arrival, Spawner};
-use crate::model::operation::{QueueId, Rejection};
+use crate::core::jobs::queue::admission::questions::{Arrival, Spawner, Work};
+use crate::core::jobs::queue::size::Size;
+use crate::model::operation::{QueueId, Rejection, prefix_of};
 
 /// The most live children of a parent that takes its turn. That keeps workers busy between two of its runs.
 const TURN: u64 = 2_000;
@@ -35,6 +36,7 @@ impl Rules<'_> {
         arrivals: &[Arrival<'_>],
         changes: &[Change<'_>],
     ) -> Result<(), Rejection> {
+        self.admit_results(spawner, arrivals, changes)?;
         if self.is_roomy(changes, if spawner.is_parent || spawner.is_child { 1 } else { 2 }) {
             return Ok(());
         }
@@ -55,6 +57,24 @@ impl Rules<'_> {
             None if spawner.live + children <= most => Ok(()),
             crowded => Err(Rejection::FlowsFull { batch: crowded.map_or(0, |it| it.batch) }),
         }
+    }
+
+    /// A child pays for its result in its own prefix. If the parent has another one, that must have room for the results too.
+    fn admit_results(
+        &self,
+        spawner: Spawner,
+        arrivals: &[Arrival<'_>],
+        changes: &[Change<'_>],
+    ) -> Result<(), Rejection> {
+        let mut results = self.change(spawner.job.queue);
+        let others = arrivals.iter().filter(|it| prefix_of(it.name) != results.prefix);
+        let count: u64 = others.map(|it| it.load.items).sum();
+        results.comes.lean = (spawner.live + count) * Size::PREPAID.lean;
+        if count == 0 || self.is_far_from_lines(results.comes.lean) {
+            return Ok(());
+        }
+        let own = changes.iter().copied().filter(|it| it.prefix == results.prefix);
+        self.grant(Work::Begun, &self.demands_of_prefixes(&Vec::from_iter(own.chain([results]))))
     }
 
     /// A child counts only those that were never delivered. The others can be its siblings, which wait for their turns too.

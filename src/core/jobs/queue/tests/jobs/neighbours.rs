@@ -45,7 +45,7 @@ fn small_queues_whose_jobs_sleep_refuse_no_send_of_another_prefix() {
         }
         for _ in 0..10 {
             for name in &names {
-                leases(queues, name, 1).into_iter().for_each(|it| drop(sleeps(queues, it)));
+                leases(queues, name, 1).into_iter().for_each(|it| _ = sleeps(queues, it));
             }
         }
         *queues = again(queues);
@@ -63,7 +63,7 @@ fn sleepers_in_a_large_queue_leave_room_for_the_small_queues_of_their_prefix() {
     let queues = &mut lean_at(Level::HIGHEST, 3 << 20);
     fill(queues, "shop.large");
     for _ in 0..500 {
-        leases(queues, "shop.large", 1).into_iter().for_each(|it| drop(sleeps(queues, it)));
+        leases(queues, "shop.large", 1).into_iter().for_each(|it| _ = sleeps(queues, it));
         send(queues, "shop.mail", 5).unwrap();
         let leases = leases(queues, "shop.mail", 5);
         assert_eq!(call(queues, JobOp::Ack { leases }), NONE_LOST);
@@ -247,8 +247,42 @@ fn a_flood_of_sends_forgets_no_idempotency_key_of_another_caller() {
 #[test]
 fn the_keys_of_callers_that_are_gone_leave_a_quarter_to_a_busy_one() {
     let queues = &mut lean_at(Level::HIGHEST, 1 << 20);
-    (0..300).for_each(|it| drop(is_duplicate(queues, [&it.to_string(), "q"], 0, false)));
-    (0..300).for_each(|key| drop(is_duplicate(queues, ["busy", "q"], key, false)));
+    (0..300).for_each(|it| _ = is_duplicate(queues, [&it.to_string(), "q"], 0, false));
+    (0..300).for_each(|key| _ = is_duplicate(queues, ["busy", "q"], key, false));
     // The table has about 200.
     assert!((255..300).all(|key| is_duplicate(queues, ["busy", "q"], key, false)));
+}
+
+#[test]
+fn the_keys_of_an_earlier_release_give_way_to_new_ones() {
+    for is_one_time in [false, true] {
+        let queues = &mut lean_at(Level::V0_6, 1 << 20);
+        let send = |queues: &mut Queues, key| is_duplicate(queues, ["shop", "q"], key, is_one_time);
+        let count = if is_one_time { 700 } else { 180 };
+        (0..1_000).for_each(|key| _ = send(queues, key));
+        internal(queues, InternalOp::Raise { level: Level::HIGHEST });
+        (1_000..1_000 + count).for_each(|key| _ = send(queues, key));
+        assert!((1_000..1_000 + count).all(|key| send(queues, key)), "{is_one_time}");
+    }
+}
+
+#[test]
+fn results_from_another_prefix_count_against_the_quota_of_their_parent() {
+    let grown = |level| {
+        let queues = &mut lean_at(level, 1 << 30);
+        quota(queues, "q", Resource::Memory, QUOTA).unwrap();
+        send(queues, "q", 1).unwrap();
+        let lease = leases(queues, "q", 1)[0];
+        for version in 1..=250 {
+            let children = vec![Batch { queue: "other".into(), items: vec![content(""); 100] }];
+            let save = Save { children, ..checkpoint(lease, version, 9) };
+            if call(queues, JobOp::Save(save)).is_err() {
+                break;
+            }
+            flows::finish_all(queues, "other", 200).unwrap();
+        }
+        queues.holdings.of("q").of(Resource::Memory) * 100 / QUOTA
+    };
+    let [before, now] = BOTH.map(grown);
+    assert!(before >= 200 && (90..=113).contains(&now), "{before} %, {now} %");
 }

@@ -249,6 +249,8 @@ fn grow_and_drain(has_flows: bool, least: usize) {
         }
         purge(&mut queues, &[State::Leased, State::Delayed, State::Dead]);
         work_off(&mut queues.fork());
+        // A job that was cancelled while it ran gets its handler only once it has stopped.
+        await_stops(&mut queues);
         purge(&mut queues, &[State::Ready]);
         await_stops(&mut queues);
         sweep(&mut queues);
