@@ -22,8 +22,10 @@ pub(in crate::core::jobs::queue) const RANKED: [(Resource, u64); 6] = [
 /// What some queues hold.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(in crate::core::jobs::queue) struct Held {
-    /// In the order of [`RANKED`].
-    amounts: [u64; 6],
+    /// Memory, disk, queues and jobs.
+    amounts: [u64; 4],
+    /// Schedules and subscriptions. Each queue can have a prefix of its own, and has paid for no more than this.
+    rules: [u32; 2],
     /// The part of the memory that is for flows, in bytes.
     pub(in crate::core::jobs::queue) flows: u64,
     /// The same for leases.
@@ -33,8 +35,8 @@ pub(in crate::core::jobs::queue) struct Held {
 impl Held {
     /// Of queues with this size.
     pub(in crate::core::jobs::queue) fn of_queues(size: Size, queues: u64, jobs: u64) -> Self {
-        let amounts = [size.with_leases(), size.payload, queues, 0, jobs, 0];
-        Self { amounts, flows: size.flows, leases: size.leases }
+        let amounts = [size.with_leases(), size.payload, queues, jobs];
+        Self { amounts, rules: [0; 2], flows: size.flows, leases: size.leases }
     }
 
     /// Of schedules and subscriptions with this size.
@@ -43,20 +45,30 @@ impl Held {
         schedules: usize,
         subscriptions: usize,
     ) -> Self {
-        Self {
-            amounts: [size.lean, 0, 0, schedules as u64, 0, subscriptions as u64],
-            ..Self::default()
-        }
+        let rules = [schedules, subscriptions].map(|it| u32::try_from(it).unwrap_or(u32::MAX));
+        Self { amounts: [size.lean, 0, 0, 0], rules, ..Self::default() }
     }
 
     /// 0 for what only callers hold.
     pub(in crate::core::jobs::queue) fn of(self, resource: Resource) -> u64 {
-        self.amounts.get(resource as usize).copied().unwrap_or(0)
+        let ([memory, disk, queues, jobs], [schedules, subscriptions]) = (self.amounts, self.rules);
+        match resource {
+            Resource::Memory => memory,
+            Resource::Disk => disk,
+            Resource::Queues => queues,
+            Resource::Jobs => jobs,
+            Resource::Schedules => schedules.into(),
+            Resource::Subscriptions => subscriptions.into(),
+            Resource::Connections | Resource::Waits => 0,
+        }
     }
 
     fn shift(&mut self, [before, after]: [Self; 2]) {
         for ((sum, before), after) in self.amounts.iter_mut().zip(before.amounts).zip(after.amounts)
         {
+            *sum = *sum + after - before;
+        }
+        for ((sum, before), after) in self.rules.iter_mut().zip(before.rules).zip(after.rules) {
             *sum = *sum + after - before;
         }
         self.flows = self.flows + after.flows - before.flows;
