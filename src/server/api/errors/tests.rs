@@ -17,6 +17,17 @@ fn seen(failure: Failure) -> (Code, String, String, String) {
     (status.code(), info.reason, metadata.join(" "), status.message().to_owned())
 }
 
+#[test]
+fn a_checkpoint_beyond_a_quota_is_refused_like_one_in_a_full_memory() {
+    let rejection = Rejection::OverQuota { batch: 0, resource: Resource::Disk, limit: 1 << 20 };
+    let failure = Failure::Rejected { rejection, sequence: 12, duplicate: false };
+    let info = failure.about(Some(("lease", "7".into())), None).get_details_error_info().unwrap();
+    assert_eq!(
+        [&info.reason, &info.metadata["quota"], &info.metadata["lease"]],
+        ["ITEMS_FULL", "disk", "7"]
+    );
+}
+
 /// Each kind of failure, and what a client sees of it: code, reason, metadata, message.
 type Expected = (Failure, (Code, &'static str, &'static str), &'static str);
 
@@ -511,6 +522,8 @@ fn the_page_of_errors_lists_them_all() {
     for (reason, subject) in [
         ("LEASE_LOST", "lease"),
         ("CHILDREN_LIVE", "lease"),
+        ("ITEMS_FULL", "lease"),
+        ("ITEMS_FULL", "quota"),
         ("QUEUE_AT_LIMIT", "queue"),
         ("QUEUE_AT_LIMIT", "topic"),
         ("QUEUE_AT_LIMIT", "prefix"),

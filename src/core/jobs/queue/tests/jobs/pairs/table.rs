@@ -131,7 +131,8 @@ pub(super) const FEATURES: &[Feature] = &[
     ("SetQueue.on_failure SetQueue.undoes", |it| (it.headers, it.has_handler) = (vec![("task", "mail")], true), HANDLED),
     ("NewItem.on_failure",              |it| (it.headers, it.job.on_failure) = (vec![("task", "mail")], Some(true)), HANDLED),
     // Its own code may have undone a step, and without a task no `undoes` can say so. With `undoes` false it returns as usual.
-    ("Save.recovers",                   |it| it.recovers = true, &[("revive resend uncancel join-retry", "2 3 1:dead")]),
+    ("Save.recovers",                   |it| (it.headers, it.recovers) = (Vec::new(), true),
+        &[("revive resend uncancel join-retry", "2 3 1:dead")]),
     ("Save.recovers SetQueue.undoes",   |it| (it.headers, it.recovers) = (vec![("task", "mail")], true), &[("ack", "2 3")]),
     ("NewItem.ttl",                     |it| (it.job.ttl, it.job.due_time) = (Some(60_000), None),
         &[("stall join-stall", "3 1:dead 2:dead"), ("move-stall", "3 2:dead 1@other:dead")]),
