@@ -115,6 +115,17 @@ func TestCallsOfSetQueueAddUp(t *testing.T) {
 	s.declares("[] 4 0")
 }
 
+func TestALaterRatePerGroupKeepsNothingOfAnEarlierOne(t *testing.T) {
+	s, _ := onFake(t)
+	s.task("square", square)
+	later := api.Rate{Count: 2, Period: new(time.Minute)}
+	for _, rate := range []*api.Rate{{Count: 9, Period: new(time.Hour), Burst: 5}, &later, nil} {
+		s.worker.SetQueue(api.SetQueueRequest{Queue: s.queue, Policy: &api.Policy{RatePerGroup: rate}})
+	}
+	s.is(s.worker.Declare(s.ctx), nil)
+	s.equal(s.settings().Policy.RatePerGroup, &later)
+}
+
 func TestDriftNamesEachDifferenceAndDeclareMendsIt(t *testing.T) {
 	onBoth(t, func(s *site) {
 		one := s.release("one", limited)

@@ -20,33 +20,23 @@ func (w *Worker) SetQueue(request api.SetQueueRequest) {
 	if age := value(r.Policy).MaxAge; age != nil {
 		w.client.maxAges.Store(r.Queue, *age)
 	}
-	// A deep copy, because the caller can reuse what its fields point to.
-	var later api.SetQueueRequest
-	if err := wire.Unmarshal(wire.Marshal(&r), &later); err != nil {
+	earlier := w.settings[r.Queue]
+	policy, later := value(earlier.Policy), value(r.Policy)
+	// A rate is replaced as a whole, and these two are one setting.
+	if later.Rate != nil || later.MaxPerHour != nil {
+		policy.Rate, policy.MaxPerHour = nil, nil
+	}
+	if later.RatePerGroup != nil {
+		policy.RatePerGroup = nil
+	}
+	earlier.Policy = &policy
+	// Protobuf merges messages that follow each other. That also copies what the caller's fields point to.
+	var merged api.SetQueueRequest
+	if err := wire.Unmarshal(append(wire.Marshal(&earlier), wire.Marshal(&r)...), &merged); err != nil {
 		panic(err)
 	}
-	earlier := w.settings[r.Queue]
-	later.Policy = mergePolicies(value(earlier.Policy), value(later.Policy))
-	w.settings[r.Queue] = merged(earlier, later)
-	if policy := w.settings[r.Queue].Policy; policy.KeepKeys != nil || policy.KeyWindow != nil {
-		w.client.keyPolicies.Store(r.Queue, policy)
+	w.settings[r.Queue] = merged
+	if merged.Policy.KeepKeys != nil || merged.Policy.KeyWindow != nil {
+		w.client.keyPolicies.Store(r.Queue, merged.Policy)
 	}
-}
-
-func mergePolicies(earlier, later api.Policy) *api.Policy {
-	// These two are one setting.
-	if later.Rate != nil || later.MaxPerHour != nil {
-		earlier.Rate, earlier.MaxPerHour = nil, nil
-	}
-	return new(merged(earlier, later))
-}
-
-// merged takes from earlier the fields that later does not set.
-func merged[T any](earlier, later T) T {
-	for field, setting := range reflect.ValueOf(&later).Elem().Fields() {
-		if setting.IsZero() {
-			setting.Set(reflect.ValueOf(earlier).FieldByIndex(field.Index))
-		}
-	}
-	return later
 }
