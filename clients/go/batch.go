@@ -78,7 +78,10 @@ type batchShared struct {
 	OnFailure bool              `json:"on_failure,omitzero"`
 }
 
-func (b newBatch) MarshalJSON() ([]byte, error) {
+// MarshalJSON is for a hook that reads or wraps the arguments.
+func (b newBatch) MarshalJSON() ([]byte, error) { return b.encode(marshal) }
+
+func (b newBatch) encode(toJSON func(any) ([]byte, error)) ([]byte, error) {
 	if b.options.noResults || b.options.window != optionsOf(nil).window {
 		return nil, errors.New("a batch cannot have NoResults or Window: use Spawn")
 	}
@@ -86,14 +89,14 @@ func (b newBatch) MarshalJSON() ([]byte, error) {
 		return nil, errNoBatch
 	}
 	body, last := batchBody{AllowFailures: b.options.allowFailures, Jobs: []batchPart{}}, NewJob{Task: "a batch", Args: b.args}
-	if err := last.encode(); err != nil {
+	if err := last.encode(toJSON); err != nil {
 		return nil, err
 	}
 	_ = json.Unmarshal(last.Body, &body.Arguments)
 	maps.DeleteFunc(body.Arguments, func(name string, _ json.RawMessage) bool { return strings.EqualFold(name, "results") })
 	hasNames := slices.ContainsFunc(b.children, func(child NewJob) bool { return child.Key+child.Group != "" })
 	for _, child := range b.children {
-		if err := child.encode(); err != nil {
+		if err := child.encode(toJSON); err != nil {
 			return nil, err
 		}
 		if child.Topic != "" || child.Replace || !child.DueTime.IsZero() {

@@ -150,7 +150,7 @@ func (j *Job) sendChildren(ctx context.Context, e *entry, children iter.Seq[NewJ
 		}
 		// The hash comes before OnSend, whose changes can differ between runs.
 		// Stored hashes are of values that are not addressable, so this is not the encoding that prepare gives the child.
-		if err := child.encode(); err != nil {
+		if err := child.encode(marshal); err != nil {
 			return Reject(err)
 		}
 		lastFields := newTally(e.LastFields)

@@ -60,17 +60,23 @@ func (j NewJob) with(args any, options []Option) NewJob {
 
 // complete makes the job ready for a request.
 func (j *NewJob) complete() error {
-	defer func(args any) { j.Args = args }(j.Args)
-	j.Args, j.KeyScope = addressable(j.Args), j.scope()
-	err := j.encode()
-	if err == nil && !j.isForwarded && losesText(j.Args, j.Body) {
-		return invalid("cannot encode a job of %s: %v", cmp.Or(j.Task, j.Topic), errNotUTF8)
+	if j.KeyScope = j.scope(); j.isForwarded {
+		return j.encode(marshal)
 	}
-	return err
+	return j.encode(marshalValue)
 }
 
-func (j *NewJob) encode() (err error) {
-	if j.Body, err = marshal(j.Args); err != nil {
+// encode sets the body and the headers. toJSON gets the arguments; for a batch, those of each of its jobs.
+func (j *NewJob) encode(toJSON func(any) ([]byte, error)) (err error) {
+	batch, isBatch := j.Args.(newBatch)
+	if isBatch {
+		j.Body, err = batch.encode(toJSON)
+	} else {
+		j.Body, err = toJSON(j.Args)
+	}
+	if _, isOfPart := err.(*Error); isOfPart {
+		return err
+	} else if err != nil {
 		return invalid("cannot encode a job of %s: %v", cmp.Or(j.Task, j.Topic), err)
 	}
 	if string(j.Body) == "null" {
@@ -90,7 +96,7 @@ func (j *NewJob) encode() (err error) {
 	if j.Task != "" {
 		j.Headers[taskHeader] = j.Task
 	}
-	if _, ok := j.Args.(newBatch); ok {
+	if isBatch {
 		j.Headers[batchHeader] = "1"
 	}
 	j.Key, j.Group = shortened(j.Key), shortened(j.Group)

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"reflect"
-	"slices"
 	"unicode/utf8"
 )
 
@@ -28,13 +27,6 @@ func addressable(value any) any {
 	if v.Kind() != reflect.Struct && v.Kind() != reflect.Array {
 		return value
 	}
-	if batch, ok := value.(newBatch); ok {
-		batch.args, batch.children = addressable(batch.args), slices.Clone(batch.children)
-		for i, child := range batch.children {
-			batch.children[i].Args = addressable(child.Args)
-		}
-		return batch
-	}
 	pointer := reflect.New(v.Type())
 	pointer.Elem().Set(v)
 	return pointer.Interface()
@@ -43,14 +35,7 @@ func addressable(value any) any {
 // losesText reports whether bytes of a value would arrive as U+FFFD. A value can also have that character on purpose.
 func losesText(value any, encoded []byte) bool {
 	isSuspect := bytes.Contains(encoded, []byte(`\ufffd`)) || bytes.Contains(encoded, []byte("\ufffd"))
-	return !utf8.Valid(encoded) || (isSuspect && hasInvalidText(value))
-}
-
-func hasInvalidText(value any) bool {
-	if batch, ok := value.(newBatch); ok {
-		return hasInvalidText(batch.args) || slices.ContainsFunc(batch.children, func(child NewJob) bool { return hasInvalidText(child.Args) })
-	}
-	return hasInvalidString(reflect.ValueOf(value), 0)
+	return !utf8.Valid(encoded) || (isSuspect && hasInvalidString(reflect.ValueOf(value), 0))
 }
 
 // hasInvalidString looks where encoding/json does. A field that another one hides is not encoded, so it can have a cycle.
