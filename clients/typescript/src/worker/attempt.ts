@@ -24,6 +24,7 @@ import { type AnyTask, Job } from "../tasks/task.js";
 import { wrap } from "../tasks/values.js";
 import { after, millis } from "../time.js";
 import { quietPipes } from "./leftovers.js";
+import { abortTime, LIMIT, type Mark, now } from "./marks.js";
 import { tolerate } from "./rejections.js";
 
 /** How long a function has to end after its signal has aborted. */
@@ -44,14 +45,6 @@ export class Stop extends Error {
     super(STOPS[why]);
   }
 }
-
-/** A time limit as the watchdog sees it, in milliseconds. The blocks of other jobs put it off too. */
-export interface Limit {
-  left(): number;
-  putOff(ms: number): void;
-}
-
-const UNWATCHED: Limit = { left: () => 0, putOff() {} };
 
 /** One delivery of a job: it runs the hooks and the function, and collects what must be stored with the ack. */
 export class Attempt {
@@ -80,7 +73,6 @@ export class Attempt {
   /** One for each hook that runs, and then for the function. Each stops the wait for that code. */
   readonly #abandons = new Set<(ending: unknown) => void>();
   #left?: { ending: unknown };
-  #limit = UNWATCHED;
   /** Set while the time limit runs. */
   #timer?: { due: number; cancel(): void };
 
@@ -88,6 +80,8 @@ export class Attempt {
     readonly app: Registry,
     readonly item: Item,
     private readonly draining: AbortSignal,
+    /** What it shares with the watchdog. The fake has none. */
+    readonly mark?: Mark,
   ) {
     this.task = app.taskOf(item);
     this.label = item.child ? item.headers[LABEL] : undefined;
@@ -177,16 +171,16 @@ export class Attempt {
     try {
       return await call;
     } finally {
-      this.#limit.putOff(performance.now() - began);
-      if (!this.#hasEnded) this.#stopAfter(Math.max(timer.due - began, this.#limit.left()));
+      if (this.mark) this.mark[LIMIT] = (this.mark[LIMIT] as number) + performance.now() - began;
+      if (!this.#hasEnded) this.#stopAfter(Math.max(timer.due - began, this.#timeLeft));
     }
   }
 
   /** Returns if the job is done. Throws `Stop`, `Wait`, or the job's error. */
-  async run(limit = UNWATCHED): Promise<void> {
+  async run(): Promise<void> {
     const ended = Promise.withResolvers<void>();
     const timers: (() => void)[] = [];
-    this.#limit = limit;
+    if (this.mark) this.mark[LIMIT] = now() + this.timeLimit;
     if (this.timeLimit < Infinity) this.#stopAfter(this.timeLimit);
     this.#onStop = () => timers.push(after(GRACE, ended.resolve));
     this.running = this.#withHooks()
@@ -217,9 +211,14 @@ export class Attempt {
     quietPipes(() => this.#abort.abort(reason));
   }
 
+  /** The rest of its time limit, as the watchdog sees it. The blocks of other jobs put that off too. */
+  get #timeLeft(): number {
+    return this.mark ? abortTime(this.mark, this.timeLimit) - now() : 0;
+  }
+
   #stopAfter(ms: number): void {
     this.#timer = undefined;
-    if (ms > 0) this.#timer = { due: performance.now() + ms, cancel: after(ms, () => this.#stopAfter(this.#limit.left())) };
+    if (ms > 0) this.#timer = { due: performance.now() + ms, cancel: after(ms, () => this.#stopAfter(this.#timeLeft)) };
     else this.stop("limit");
   }
 

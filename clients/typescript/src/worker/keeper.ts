@@ -2,8 +2,7 @@ import { Worker as Thread } from "node:worker_threads";
 import type { Client } from "../client/client.js";
 import { CallError } from "../client/errors.js";
 import type { ReceiveRequest, ReceiveResponse } from "../generated/api.js";
-import type { Limit } from "./attempt.js";
-import { abortTime, claim, followPromises, GONE, HUNG, LIMIT, type Mark, now, runAs, STATE, withSubprocess } from "./marks.js";
+import { followPromises, GONE, HUNG, type Mark, STATE } from "./marks.js";
 import { THREAD_CODE } from "./thread-code.js";
 import { inspector, type Watch } from "./watchdog.js";
 
@@ -16,8 +15,10 @@ export type Condition = {
   stopAt?: number;
 };
 export type Order = { watch?: Watch; health?: string; condition?: Condition; receive?: ReceiveRequest; drop?: bigint[] };
+/** It has a mark for each job, unless it comes from the fake. */
+export type Received = ReceiveResponse & { marks?: Mark[] };
 export type Report =
-  | { received: ReceiveResponse; marks: Mark[] }
+  | { received: Received }
   | { error: CallError }
   | { overdue: bigint }
   | { denial: string }
@@ -41,10 +42,9 @@ const PULSE_EVERY = 100;
  */
 export class Keeper {
   readonly #thread: Thread;
-  #receiving?: PromiseWithResolvers<ReceiveResponse>;
+  #receiving?: PromiseWithResolvers<Received>;
   #dropped: bigint[] = [];
   #serving?: PromiseWithResolvers<string>;
-  readonly #marks = new Map<bigint, Mark | undefined>();
   readonly #pulse = new Float64Array(new SharedArrayBuffer(Float64Array.BYTES_PER_ELEMENT));
   #unwatch?: () => void;
 
@@ -60,10 +60,8 @@ export class Keeper {
       else if ("overdue" in report) onOverdue(report.overdue);
       else if ("denial" in report) onDenial(report.denial);
       else if ("accepted" in report) client.prefer(report.accepted);
-      else if ("received" in report) {
-        for (const [n, { lease }] of report.received.items.entries()) this.#marks.set(lease, report.marks[n]);
-        this.#receiving?.resolve(report.received);
-      } else if ("probe" in report) this.#serving?.resolve(report.probe);
+      else if ("received" in report) this.#receiving?.resolve(report.received);
+      else if ("probe" in report) this.#serving?.resolve(report.probe);
       else if ("noProbe" in report) this.#serving?.reject(new Error(report.noProbe));
       else this.#receiving?.reject(Object.assign(new CallError(report.error.message, "", ""), report.error));
     });
@@ -71,7 +69,7 @@ export class Keeper {
 
   /** From now on, the thread ends the process if the event loop stays blocked. */
   watch(maxBlock: number): void {
-    const timer = setInterval(() => this.#beat(), PULSE_EVERY).unref();
+    const timer = setInterval(() => this.beat(), PULSE_EVERY).unref();
     const unfollow = followPromises();
     this.#unwatch = () => {
       clearInterval(timer);
@@ -92,49 +90,15 @@ export class Keeper {
     this.#order({ condition });
   }
 
-  /** Runs a job's function so that the watchdog knows when it blocks. */
-  run<T>(lease: bigint, timeLimit: number, run: (limit?: Limit) => T): T {
-    // Jobs that begin in one turn of the event loop let no timer run between them.
-    this.#beat();
-    const mark = this.#marks.get(lease);
-    if (mark) mark[LIMIT] = now() + timeLimit;
-    const limit = mark && {
-      left: () => abortTime(mark, timeLimit) - now(),
-      putOff(ms: number) {
-        mark[LIMIT] = (mark[LIMIT] as number) + ms;
-      },
-    };
-    return runAs(mark, () => run(limit));
-  }
-
-  /** False if the watchdog has given the job back. */
-  claim(lease: bigint): boolean {
-    const mark = this.#marks.get(lease);
-    return !mark || claim(mark);
-  }
-
-  /** Those of execSync are not known. */
-  hasStartedSubprocess(lease: bigint): boolean {
-    const mark = this.#marks.get(lease);
-    return mark !== undefined && withSubprocess.has(mark);
-  }
-
-  mark(lease: bigint, state: number): void {
-    const mark = this.#marks.get(lease);
-    if (mark) mark[STATE] = state;
-  }
-
   /** One at a time. The leases are renewed until they are dropped. */
-  receive(request: ReceiveRequest): Promise<ReceiveResponse> {
+  receive(request: ReceiveRequest): Promise<Received> {
     this.#receiving = Promise.withResolvers();
     this.#order({ receive: request });
     return this.#receiving.promise;
   }
 
   /** `hung` ends with a function that goes on. The watchdog knows it until then. */
-  drop(lease: bigint, hung?: Promise<void>): void {
-    const mark = this.#marks.get(lease);
-    this.#marks.delete(lease);
+  drop(lease: bigint, mark?: Mark, hung?: Promise<void>): void {
     if (mark && hung) {
       mark[STATE] = HUNG;
       void hung.then(() => {
@@ -150,7 +114,8 @@ export class Keeper {
     await this.#thread.terminate();
   }
 
-  #beat(): void {
+  /** Tells the watchdog that the event loop runs. */
+  beat(): void {
     this.#pulse[0] = performance.now();
   }
 

@@ -64,7 +64,7 @@ export function isInJob(): boolean {
   return active?.[STATE] === RUNNING || active?.[STATE] === ONCE;
 }
 
-/** The jobs that have started a subprocess, as far as `runAs` can tell. */
+/** The jobs that have started a subprocess, as far as `runAs` can tell. Those of execSync are not known. */
 export const withSubprocess = new WeakSet<Mark>();
 
 export function noteSubprocess(): void {

@@ -1,10 +1,11 @@
 import { is, isWorkerOutage } from "../client/errors.js";
-import type { CommitRequest, CommitResponse, ReceiveResponse, ReleaseRequest } from "../generated/api.js";
+import type { CommitRequest, CommitResponse, ReleaseRequest } from "../generated/api.js";
 import { Reject, refused, Wait } from "../tasks/endings.js";
 import { MAX_BYTES, MAX_JOBS, oneLine } from "../tasks/items.js";
 import type { Registry } from "../tasks/registry.js";
 import { MINUTE, sleep } from "../time.js";
 import { type Attempt, Stop } from "./attempt.js";
+import type { Received } from "./keeper.js";
 
 const PAUSE = 500;
 const WARN_EVERY = 10_000;
@@ -65,10 +66,10 @@ export class Settler {
   }
 
   /** Lets a `Receive` carry the waiting acks. */
-  async carry(receive: (acks: bigint[]) => Promise<ReceiveResponse>): Promise<ReceiveResponse> {
+  async carry(receive: (acks: bigint[]) => Promise<Received>): Promise<Received> {
     const carried = this.acks.splice(0, MAX_JOBS);
     if (!this.acks.length) clearTimeout(this.#timer);
-    let response: ReceiveResponse | undefined;
+    let response: Received | undefined;
     try {
       response = await receive(carried.map(({ attempt }) => attempt.item.lease));
       return response;

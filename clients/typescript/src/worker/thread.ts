@@ -163,7 +163,7 @@ parentPort?.on("message", (order: Order) => {
   receiving = receive(order.receive).then(
     (received) => {
       isDenied = false;
-      report({ received, marks: watchdog.add(received.items) });
+      report({ received: { ...received, marks: watchdog.add(received.items) } });
     },
     (error) => {
       isDenied = isDenial(error);

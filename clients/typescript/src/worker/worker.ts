@@ -4,7 +4,6 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { type Caller, Client } from "../client/client.js";
 import { CallError, is, isOutage, isWorkerOutage, lacksPlace } from "../client/errors.js";
 import { checkOptions } from "../client/settings.js";
-import type { Item } from "../generated/api.js";
 import { defaultQueues } from "../tasks/declare.js";
 import { causes, Recovery, Reject, Retry, Wait } from "../tasks/endings.js";
 import { chunks, MAX_JOBS, MAX_QUEUES, oneLine } from "../tasks/items.js";
@@ -15,7 +14,7 @@ import { blocksOf, isSuspect } from "./blame.js";
 import { Declarer } from "./declarer.js";
 import { Keeper } from "./keeper.js";
 import { Leftovers, outliveReaders } from "./leftovers.js";
-import { DONE, NOT_BEGUN, now, ONCE, RUNNING } from "./marks.js";
+import { claim, DONE, NOT_BEGUN, now, ONCE, RUNNING, runAs, STATE, withSubprocess } from "./marks.js";
 import { isFault, judge, readable, STILL_RUNS, traceback } from "./outcome.js";
 import { Pace } from "./pace.js";
 import { Settler } from "./settler.js";
@@ -321,16 +320,16 @@ export class Worker {
       // Suspects come in a row, and all but one of a Receive would go back.
       const receiving = this.#receive(queues, suspect || this.#pace.pause ? 1 : Math.min(free, MAX_JOBS));
       this.#receiving = receiving.catch(() => {});
-      const items = await receiving;
-      if (items) this.#wasAccepted = true;
-      let attempts = (items ?? []).map((item) => new Attempt(this.app, item, this.#draining.signal));
+      const received = await receiving;
+      if (received) this.#wasAccepted = true;
+      let attempts = received ?? [];
       this.#stopEarlier(attempts);
       for (const attempt of attempts) this.#held.set(attempt.item.lease, attempt);
       if (this.#hasSuspect) attempts = await this.#passOnFragile(attempts);
       suspect = attempts.find(({ item, isSpent }) => isSuspect(item) && !isSpent);
       if (suspect) await this.#isolate(suspect, attempts);
       else for (const attempt of attempts) void this.#start(attempt);
-      if (items?.length === 0 && this.options.untilEmpty) {
+      if (received?.length === 0 && this.options.untilEmpty) {
         const isHeldBack = open.length < this.#queues.length;
         if (wasIdle && !isHeldBack && !this.fixture?.findsMore(this.#queues)) return;
         if ((this.#held.size || isHeldBack) && !acks.length) await within(POLL, this.#changed.promise);
@@ -360,18 +359,18 @@ export class Worker {
   }
 
   /** Returns nothing in an outage, or while the cluster has no memory for more leases. */
-  async #receive(all: string[], maxItems: number): Promise<Item[] | undefined> {
+  async #receive(all: string[], maxItems: number): Promise<Attempt[] | undefined> {
     const parts = [...chunks(all, MAX_QUEUES)];
     if (!this.options.queues) this.#queues.push(...this.#queues.splice(0, 1));
     try {
       for (const queues of parts) {
-        const { items } = await this.#settler.carry((acks) => {
+        const { items, marks } = await this.#settler.carry((acks) => {
           const isBrief = acks.length || this.options.untilEmpty || queues !== parts.at(-1);
           const wait = isBrief ? 0 : queues.length === this.#queues.length ? WAIT : POLL;
           const request = { queues, maxItems, acks, wait, leaseDuration: this.options.lease, worker: this.#name };
           return this.#keeper?.receive(request) ?? this.app.client.call("Receive", request);
         });
-        if (items.length) return items;
+        if (items.length) return items.map((item, n) => new Attempt(this.app, item, this.#draining.signal, marks?.[n]));
       }
       return [];
     } catch (error) {
@@ -433,13 +432,12 @@ export class Worker {
 
   async #start(attempt: Attempt): Promise<void> {
     this.#pace.started();
-    const { earlierLease } = attempt;
+    const { earlierLease, mark } = attempt;
     // Two attempts must not overlap. The earlier one is stopped, so this takes its grace period at most.
     if (earlierLease) await this.#until(() => !this.#held.has(earlierLease));
     // Each job begins in a turn of its own, so that a blocking one does not use up the time limit of the next.
     await nextTurn();
-    if (this.#isDraining || this.#isStuck || attempt.stopped || this.#keeper?.claim(attempt.item.lease) === false)
-      return this.#giveBack([attempt]);
+    if (this.#isDraining || this.#isStuck || attempt.stopped || (mark && !claim(mark))) return this.#giveBack([attempt]);
     try {
       await this.#finish(attempt);
     } catch (caught) {
@@ -470,10 +468,9 @@ export class Worker {
   /** Turns a failure that the shutdown's signal can have caused into a stop, which costs no attempt. */
   async #excused(attempt: Attempt, error: unknown): Promise<unknown> {
     const isChosen = error instanceof Reject || error instanceof Retry;
-    if (!this.#keeper || !(isChosen || isFault(error)) || !attempt.hasBegun || attempt.isSingle) return error;
+    if (!attempt.mark || !(isChosen || isFault(error)) || !attempt.hasBegun || attempt.isSingle) return error;
     // A job can turn the end of its subprocess into a Reject or a Retry. The error of execSync names the signal.
-    const hasSubprocess =
-      this.#keeper.hasStartedSubprocess(attempt.item.lease) || causes(error).some((it) => Object(it).signal === "SIGINT");
+    const hasSubprocess = withSubprocess.has(attempt.mark) || causes(error).some((it) => Object(it).signal === "SIGINT");
     if (isChosen && !hasSubprocess && this.#isDraining) return error;
     // After execSync the signal still waits. The event loop reads it between two turns.
     await nextTurn();
@@ -483,15 +480,18 @@ export class Worker {
 
   async #finish(attempt: Attempt): Promise<void> {
     try {
-      const { lease, attempts, lastError } = attempt.item;
+      const { mark } = attempt;
+      const { attempts, lastError } = attempt.item;
       if (attempt.isSpent) {
         // The cluster counts the delivery of each job that a worker rejects, so the error must explain that number.
         const note = `attempt ${attempts} did not begin, because the task allows only ${attempt.task?.options.maxAttempts}`;
         throw new Reject(`${lastError || "no attempt is left"}; ${note}`);
       }
-      this.#keeper?.mark(lease, attempt.isSingle ? ONCE : RUNNING);
-      await (this.#keeper?.run(lease, attempt.timeLimit, (limit) => attempt.run(limit)) ?? attempt.run());
-      if (attempt.isPlain) this.#keeper?.mark(lease, DONE);
+      if (mark) mark[STATE] = attempt.isSingle ? ONCE : RUNNING;
+      // Jobs that begin in one turn of the event loop let no timer run between them.
+      this.#keeper?.beat();
+      await runAs(mark, () => attempt.run());
+      if (mark && attempt.isPlain) mark[STATE] = DONE;
       this.#pace.succeeded();
       await this.#settler.succeed(attempt);
     } catch (error) {
@@ -512,7 +512,7 @@ export class Worker {
 
   #forget(attempt: Attempt): void {
     this.#held.delete(attempt.item.lease);
-    this.#keeper?.drop(attempt.item.lease, attempt.running);
+    this.#keeper?.drop(attempt.item.lease, attempt.mark, attempt.running);
     // The fake has one slot, and no other worker takes over from it.
     if (attempt.running && this.#keeper) {
       this.app.logger.error(oneLine(`${attempt} ${STILL_RUNS}`));
