@@ -5,6 +5,7 @@ import { Agent, request } from "node:http";
 import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
+import { within } from "../time.js";
 
 /** Counters that both threads share: the replies so far, and the servers that are not closed. */
 export type Shared = Record<"replies" | "servers", Int32Array>;
@@ -65,7 +66,7 @@ parentPort?.on("message", (start: Start) => {
     const outcome = await address
       .then((it) => post(it, order))
       // The program's last words say more than a broken connection.
-      .catch(async (error) => ({ failure: await Promise.race([ended, later(`the test server has not responded: ${error}`)]) }));
+      .catch(async (error) => ({ failure: (await within(LINGER, ended)) ?? `the test server has not responded: ${error}` }));
     start.port.postMessage({ id: order.id, ...outcome } satisfies Reply);
     Atomics.add(replies, 0, 1);
     Atomics.notify(replies, 0);
@@ -78,10 +79,6 @@ parentPort?.on("message", (start: Start) => {
   });
   start.port.on("close", () => ended.then(() => Atomics.sub(servers, 0, 1)));
 });
-
-function later(value: string): Promise<string> {
-  return new Promise((resolve) => setTimeout(resolve, LINGER, value));
-}
 
 // Jest loads the library again for each file of tests, and each copy would leave its thread behind.
 setInterval(() => Atomics.compareExchange(servers, 0, 0, ENDED) === 0 && process.exit(), LINGER);
