@@ -1,8 +1,10 @@
 package ftqueue
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	"ftqueue/api"
@@ -28,7 +30,9 @@ func (t Task[A]) ByID(id uint64) JobRef {
 }
 
 // ByKey names a job in the task's queue by its deduplication key.
-func (t Task[A]) ByKey(key string) JobRef { return t.spec.byKey(key) }
+func (t Task[A]) ByKey(key string) JobRef {
+	return JobRef{Queue: t.spec.defaults.Queue, Key: key, Scope: cmp.Or(t.spec.defaults.KeyScope, t.Name()), Topics: slices.Clone(t.spec.topics)}
+}
 
 func (r JobRef) target() (id *uint64, key *string, err error) {
 	switch {
@@ -97,7 +101,7 @@ func (c *Client) RestartFlow(ctx context.Context, job JobRef) (FlowChange, error
 }
 
 func (c *Client) changeFlow(ctx context.Context, job JobRef, action api.FlowAction) (sum FlowChange, err error) {
-	request := api.ChangeFlowRequest{Queue: job.Queue, Action: action, Task: job.Task, KeyScope: job.scope(), Topics: job.Topics}
+	request := api.ChangeFlowRequest{Queue: job.Queue, Action: action, Task: job.Task, KeyScope: shortened(job.Scope), Topics: job.Topics}
 	if request.ID, request.Key, err = job.target(); err != nil {
 		return sum, err
 	}

@@ -114,7 +114,7 @@ func (o Outbox) call(ctx context.Context, job JobRef, call, name string, body []
 		return invalid("the outbox names a job by its key, and by a queue of 1 to 100 bytes")
 	}
 	item, err := marshalValue(map[string]any{
-		"call": call, "key": shortened(job.Key), "key_scope": job.scope(), "topics": job.Topics, "name": name, "text": string(body),
+		"call": call, "key": shortened(job.Key), "key_scope": shortened(job.Scope), "topics": job.Topics, "name": name, "text": string(body),
 	})
 	if err != nil {
 		return invalid("cannot write the %s: %v", call, err)

@@ -50,12 +50,12 @@ func (s Status) Fraction() float64 {
 
 // Status reads the state and the progress of a job in the task's queue.
 func (t Task[A]) Status(ctx context.Context, client *Client, id uint64) (Status, error) {
-	return statusOf(t.spec.lookUp(ctx, client, id, "", 0))
+	return statusOf(t.lookUp(ctx, client, id, "", 0))
 }
 
 // StatusByKey is [Task.Status] for the newest job with this deduplication key.
 func (t Task[A]) StatusByKey(ctx context.Context, client *Client, key string) (Status, error) {
-	return statusOf(t.spec.lookUp(ctx, client, 0, key, 0))
+	return statusOf(t.lookUp(ctx, client, 0, key, 0))
 }
 
 func statusOf(found *api.GetJobResponse, err error) (Status, error) {
@@ -92,7 +92,7 @@ func (t ResultTask[A, R]) wait(ctx context.Context, client *Client, id uint64, k
 			// A call that the deadline cuts off would look like an outage.
 			wait = max(min(wait, time.Until(deadline)-shortestTry), 0)
 		}
-		found, err := t.spec.lookUp(ctx, client, id, key, wait)
+		found, err := t.lookUp(ctx, client, id, key, wait)
 		switch {
 		case errors.Is(err, ErrUnavailable) || (err != nil && ctx.Err() != nil):
 		case err != nil:
@@ -120,12 +120,12 @@ func (t ResultTask[A, R]) wait(ctx context.Context, client *Client, id uint64, k
 }
 
 // lookUp asks what has become of a job. The cluster waits for its end for at most that time.
-func (s spec) lookUp(ctx context.Context, client *Client, id uint64, key string, wait time.Duration) (*api.GetJobResponse, error) {
+func (t Task[A]) lookUp(ctx context.Context, client *Client, id uint64, key string, wait time.Duration) (*api.GetJobResponse, error) {
 	if id == 0 && key == "" {
 		return nil, invalid("no job has the id 0 or an empty key: if its send was skipped, use ResultByKey or use StatusByKey, with that send's key")
 	}
-	job := s.byKey(key)
+	job := t.ByKey(key)
 	return client.API.GetJob(ctx, api.GetJobRequest{
-		Queue: job.Queue, ID: id, Key: shortened(key), KeyScope: job.scope(), Task: s.defaults.Task, Topics: job.Topics, Wait: &wait,
+		Queue: job.Queue, ID: id, Key: shortened(key), KeyScope: shortened(job.Scope), Task: t.Name(), Topics: job.Topics, Wait: &wait,
 	})
 }

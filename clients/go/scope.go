@@ -1,9 +1,6 @@
 package ftqueue
 
-import (
-	"cmp"
-	"slices"
-)
+import "cmp"
 
 // KeyScope lets tasks share their deduplication keys: give each of them the same scope. By default, each task and each topic has its own.
 // It panics if the name is empty.
@@ -20,15 +17,4 @@ func (j *NewJob) scope() string {
 		return ""
 	}
 	return shortened(cmp.Or(j.KeyScope, j.Topic, j.Task))
-}
-
-func (s spec) byKey(key string) JobRef {
-	return JobRef{Queue: s.defaults.Queue, Key: key, Scope: cmp.Or(s.defaults.KeyScope, s.defaults.Task), Topics: slices.Clone(s.topics)}
-}
-
-func (r JobRef) scope() string {
-	if r.Key == "" {
-		return ""
-	}
-	return shortened(r.Scope)
 }

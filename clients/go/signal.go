@@ -55,7 +55,7 @@ func (s Signal[T]) Send(ctx context.Context, client *Client, job JobRef, value T
 	if request.ID, request.Key, err = job.target(); err != nil {
 		return false, err
 	}
-	request.KeyScope, request.Topics = job.scope(), job.Topics
+	request.KeyScope, request.Topics = shortened(job.Scope), job.Topics
 	response, err := client.API.SendSignal(ctx, request)
 	return err == nil && response.EndedWait, err
 }
