@@ -9,12 +9,13 @@ const MAX_REQUEST = 8192;
 const TIMEOUT = 5000;
 
 /** Each check says what is wrong, or returns an empty text. Returns the server's URL. */
-export async function serveHealth(address: string, checks: Map<string, () => string>): Promise<string> {
+export async function serveHealth(address: string, whyNotLive: () => string, whyNotReady: () => string): Promise<string> {
   const [, host = "", port] = /^(.+):(\d+)$/.exec(address) ?? [];
   if (!host || Number(port) > 65_535) throw new Error(`health must be HOST:PORT, such as 127.0.0.1:8081, not '${address}'`);
   const limits = { maxHeaderSize: MAX_REQUEST, requestTimeout: TIMEOUT, connectionsCheckingInterval: TIMEOUT };
   const server = createServer(limits, (request, response) => {
-    const problem = checks.get(request.url?.split("?")[0] ?? "")?.();
+    const path = request.url?.split("?")[0];
+    const problem = path === "/livez" ? whyNotLive() : path === "/readyz" ? whyNotReady() : undefined;
     const [status, text] = problem === undefined ? [404, "use /livez or /readyz"] : problem ? [503, problem] : [200, "ok"];
     response.writeHead(status, { "Content-Type": "text/plain", Connection: "close" }).end(`${text}\n`);
   });

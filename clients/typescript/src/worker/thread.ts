@@ -148,13 +148,7 @@ parentPort?.on("message", (order: Order) => {
   watchdog.stopAt = Math.min(watchdog.stopAt, condition.stopAt ?? Infinity);
   if (order.watch) void keepWatching(order.watch);
   if (order.health) {
-    serveHealth(
-      order.health,
-      new Map([
-        ["/livez", () => watchdog.whyNotLive],
-        ["/readyz", whyNotReady],
-      ]),
-    ).then(
+    serveHealth(order.health, () => watchdog.whyNotLive, whyNotReady).then(
       (probe) => report({ probe }),
       (error) => report({ noProbe: error.message }),
     );
