@@ -74,14 +74,14 @@ func (w *Worker) release(request api.ReleaseRequest) {
 }
 
 func (w *Worker) succeed(job *Job) error {
-	own := ack{job.Lease, job.result, make(chan error, 1)}
+	own := ack{job.Lease, job.result, make(chan bool, 1)}
 	if job.followUps.count == 0 && job.kept == nil && job.saver.counts() == (api.Children{}) {
 		w.addAcks(own)
 		select {
-		case err := <-own.done:
-			// The refusal of a shared Commit can be another job's.
-			if !errors.Is(err, errShared) {
-				return err
+		case isAcked := <-own.done:
+			// Otherwise a call of its own tells why not. The refusal of a shared one can be another job's.
+			if isAcked {
+				return nil
 			}
 		case <-w.reporting.Done():
 			return notSent()
@@ -117,12 +117,11 @@ func (w *Worker) succeed(job *Job) error {
 	return nil
 }
 
-var errShared = errors.New("a shared call was refused")
-
 type ack struct {
 	lease  uint64
 	result []byte
-	done   chan error
+	// It tells whether the shared call has acked the job.
+	done chan bool
 }
 
 func (w *Worker) addAcks(more ...ack) {
@@ -176,13 +175,6 @@ func commitOf(batch []ack) (request api.CommitRequest) {
 
 func confirm(batch []ack, lost []uint64, err error) {
 	for _, one := range batch {
-		switch {
-		case err != nil:
-			one.done <- errShared
-		case slices.Contains(lost, one.lease):
-			one.done <- ErrLeaseLost
-		default:
-			one.done <- nil
-		}
+		one.done <- err == nil && !slices.Contains(lost, one.lease)
 	}
 }
