@@ -3,8 +3,6 @@ package ftqueue_test
 import (
 	"context"
 	"fmt"
-	"log"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -82,14 +80,14 @@ func (s *site) isDeadAfterwards(id uint64, text string) {
 }
 
 // A client connects only at its first call, and these make none.
-func TestATokenWithoutTLSIsWarnedOfAwayFromLoopback(t *testing.T) {
-	var said logBuffer
-	log.SetOutput(&said)
-	defer log.SetOutput(os.Stderr)
-	for _, endpoint := range []string{"127.0.0.1:1", "[::1]:1", "localhost:1", "queue.invalid:1"} {
+func TestATokenWithoutTLSIsRefusedAwayFromLoopback(t *testing.T) {
+	for _, endpoint := range []string{"127.0.0.1:1", "[::1]:1", "localhost:1"} {
 		must(ftqueue.NewClient(ftqueue.Config{Endpoints: []string{endpoint}, Token: "ftq_test"})).Close()
 	}
-	if lines := slices.Collect(strings.Lines(said.String())); len(lines) != 1 || !strings.Contains(lines[0], "set TLSCA or FTQUEUE_TLS_CA endpoint=queue.invalid:1") {
-		t.Fatal(lines)
+	away := ftqueue.Config{Endpoints: []string{"queue.invalid:1"}, Token: "ftq_test"}
+	if _, err := ftqueue.NewClient(away); err == nil || !strings.Contains(err.Error(), "unencrypted to queue.invalid:1") {
+		t.Fatal(err)
 	}
+	t.Setenv("FTQUEUE_TRUSTED_NETWORK", "true")
+	must(ftqueue.NewClient(away)).Close()
 }
