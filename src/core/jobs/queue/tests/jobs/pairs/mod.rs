@@ -26,6 +26,13 @@ fn has(names: &str, name: &str) -> bool {
     names.split_whitespace().any(|it| it == name)
 }
 
+/// The plain route, and one other in turn. So each feature and each ending meets all. With `FTQ_FULL=1`, each pair does.
+fn routes(turn: usize) -> impl Iterator<Item = &'static &'static str> {
+    let is_full = std::env::vars().any(|(name, value)| name == "FTQ_FULL" && value == "1");
+    let places = [0, 1 + turn % (ROUTES.len() - 1)];
+    ROUTES.iter().enumerate().filter(move |(at, _)| is_full || places.contains(at)).map(|it| it.1)
+}
+
 /// Outside groups, the jobs that continue a flow take turns with the others. So the two sides have no order.
 fn normal(outcome: &str, setup: &Setup, ending: &str) -> Vec<String> {
     let mut jobs = Vec::from_iter(outcome.split_whitespace().map(str::to_owned));
@@ -53,18 +60,18 @@ fn by_route(usual: &str, route: &str, setup: Setup, (ending, end): (&str, End)) 
 fn each_pair_ends_as_users_expect() {
     let neutral = || FEATURES.iter().filter(|(.., differences)| differences.is_empty());
     let mut wrong = Vec::new();
-    for feature @ (name, _, differences) in FEATURES {
+    for (row, feature @ (name, _, differences)) in FEATURES.iter().enumerate() {
         let mut mixes = vec![("alone", vec![feature])];
         if !differences.is_empty() {
             mixes.push(("with all neutral features", neutral().chain([feature]).collect()));
         }
-        for (ending, _, end, usual) in ENDINGS {
+        for (turn, (ending, _, end, usual)) in (row..).zip(ENDINGS) {
             let special = differences.iter().find(|(endings, _)| has(endings, ending));
             let expected = special.map_or(usual, |(_, outcome)| outcome);
             for (mix, features) in &mixes {
                 let setup = Setup::of(features);
                 let normal = |outcome: &str| normal(outcome, &setup, ending);
-                wrong.extend(ROUTES.iter().find_map(|route| {
+                wrong.extend(routes(turn).find_map(|route| {
                     let pair = format!("{name} ({mix}), {ending}, by {route}");
                     let outcome = Story::play(&pair, Setup::of(features), route, *end);
                     let expected = by_route(expected, route, Setup::of(features), (ending, *end));
@@ -83,8 +90,8 @@ fn each_pair_ends_as_users_expect() {
 #[test]
 fn jobs_of_flows_end_like_others_but_never_move_and_children_take_no_turns() {
     let mut wrong = Vec::new();
-    for feature in FEATURES {
-        for (ending, _, end, _) in ENDINGS {
+    for (row, feature) in FEATURES.iter().enumerate() {
+        for (turn, (ending, _, end, _)) in (row..).zip(ENDINGS) {
             for (_, role) in ROLES {
                 let plain =
                     || Setup { stays: true, has_dead_queue: false, ..Setup::of(&[feature]) };
@@ -127,7 +134,7 @@ fn jobs_of_flows_end_like_others_but_never_move_and_children_take_no_turns() {
                     expected = "3".to_owned();
                 }
                 // Topics and schedules start no children.
-                for route in ROUTES.iter().filter(|it| is_parent || has(it, "Push")) {
+                for route in routes(turn).filter(|it| is_parent || has(it, "Push")) {
                     let tied = || Setup { role: Some(*role), ..Setup::of(&[feature]) };
                     let outcome = Story::play(&pair, tied(), route, *end);
                     let expected = by_route(&expected, route, plain(), (ending, *end));
