@@ -160,7 +160,8 @@ def test_without_a_supervisor_an_attempt_waits_for_the_thread_of_the_one_before(
 
     def scenario():
         try:
-            until(lambda: client.get_item("default", id=1).lease >= 3)
+            first = until(lambda: client.get_item("default", id=1).lease)
+            until(lambda: client.get_item("default", id=1).lease >= first + 2)
             assert attempts == [1]
         finally:
             free.set()

@@ -45,8 +45,8 @@ def test_a_backlog_of_parents_drains_early_flows_first_and_leaves_room(caplog):
         finished.append(len(ran))
 
     def is_over():
-        # This queue is large and its prefix holds the most, so it gets little of the reserve. A refusal raises.
-        client.remove_items("other", ids=[client.send("other", "x" * 250)])
+        # This queue is large, so it gets none of the last 2 % of the memory. A refusal raises.
+        client.remove_items("more", ids=[client.send("more", "x" * 250)])
         return len(finished) == 18
 
     with replica(FTQUEUE_MEMORY="64MiB") as client:
@@ -57,7 +57,7 @@ def test_a_backlog_of_parents_drains_early_flows_first_and_leaves_room(caplog):
             with pytest.raises(ftqueue.Full):
                 while True:
                     client.push(queue, ["x" * 250] * 100)
-        client.remove_items("other", ids=range(1, 3501))
+        client.remove_items("more", ids=range(1, 3501))
         parent.send_many([{}] * 18)
         work_until(app, is_over, raise_errors=True)
     assert "no child fits into" in caplog.text

@@ -95,7 +95,8 @@ def test_a_worker_begins_no_retry_beside_work_that_the_earlier_attempt_has_left(
     site.send("single")
     stuck = site.send(task)
     with site.worker():
-        until(lambda: (it := site.client.get_item("default", id=stuck)).lease > 4 or it.state == "dead")
+        first = until(lambda: site.client.get_item("default", id=stuck).lease)
+        until(lambda: (it := site.client.get_item("default", id=stuck)).lease > first + 2 or it.state == "dead")
         assert site.log().count("attempt 2") == 0
         site.touch("go")
         [(_, attempts, error)] = site.settle()
@@ -179,7 +180,8 @@ def test_a_stuck_job_that_keeps_a_core_busy_restarts_no_neighbour_and_takes_no_s
     site.send("neighbour")
     stuck = site.send("burn")
     with site.worker():
-        until(lambda: site.client.get_item("default", id=stuck).lease > 4 or len(site.noted("bad")) > 1)
+        lease = until(lambda: site.client.get_item("default", id=stuck).lease)
+        until(lambda: site.client.get_item("default", id=stuck).lease > lease + 2 or len(site.noted("bad")) > 1)
         [first] = site.noted("bad")
         site.touch("go")
         until(lambda: len(site.noted("bad")) == 2)
