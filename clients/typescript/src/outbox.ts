@@ -15,9 +15,6 @@ export type Query = (sql: string, parameters: string[]) => PromiseLike<unknown>;
 /** A `Query`, or an object that has one as its method `query`, such as a client of node-postgres. */
 export type Transaction = Query | { query: Query };
 
-/** A job in the outbox has no id yet. The queue is by default that of its task. */
-type KeyedJob = { key: string; queue?: string };
-
 export interface OutboxOptions {
   /** `NAME` or `SCHEMA.NAME`, as the relay's `--table`. Default: `ftqueue_outbox`. */
   table?: string;
@@ -88,7 +85,7 @@ export class Outbox {
   async signal<A extends object, R, T = unknown>(
     transaction: Transaction,
     task: Task<A, R>,
-    job: KeyedJob,
+    job: { key: string; queue?: string },
     signal: Signal<T> | string,
     value: NoInfer<T>,
   ): Promise<void> {
@@ -98,14 +95,18 @@ export class Outbox {
   }
 
   /** Writes a cancel of all jobs with the key, in order like a `signal`. If there are none, it does nothing. */
-  async cancel<A extends object, R>(transaction: Transaction, task: Task<A, R>, job: KeyedJob): Promise<void> {
+  async cancel<A extends object, R>(
+    transaction: Transaction,
+    task: Task<A, R>,
+    job: { key: string; queue?: string },
+  ): Promise<void> {
     await this.#call(transaction, task, job, { call: "cancel" });
   }
 
   async #call(
     transaction: Transaction,
     task: AnyTask,
-    job: KeyedJob,
+    job: { key: string; queue?: string },
     fields: { call: string; name?: string; text?: string },
   ): Promise<void> {
     if (typeof job?.key !== "string" || !job.key)

@@ -244,7 +244,7 @@ export class Task<A extends object, R = void> {
    * A dead job or a dead letter that has failed becomes cancelled too. After a `CallError`, call it again.
    */
   async cancel(
-    job: JobRef,
+    job: bigint | string | null | { key: string },
     options: {
       queue?: string;
       /** False is refused, because children always end with their parent. */
@@ -263,7 +263,10 @@ export class Task<A extends object, R = void> {
    * A dead letter moves back, and gets a new id.
    * If a job stays dead, it throws a `CallError` with the reason `KEY_USED` or `LEFT_DEAD`, whose message names the cure.
    */
-  async retry(job: JobRef, options: { queue?: string; resume?: boolean; fromStart?: boolean } = {}): Promise<number> {
+  async retry(
+    job: bigint | string | null | { key: string },
+    options: { queue?: string; resume?: boolean; fromStart?: boolean } = {},
+  ): Promise<number> {
     checkOptions(options, ["queue", "resume", "fromStart"]);
     const { queue = this.queue, resume, fromStart } = options;
     if (resume && fromStart) throw new TypeError("a retry takes either resume or fromStart");
