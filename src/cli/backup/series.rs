@@ -77,6 +77,7 @@ mod tests {
         BackupHeader {
             cluster: "jobs".to_owned(),
             cluster_id: 7,
+            guard: None,
             replica: ReplicaId(0),
             unix_milliseconds: 1,
             sequence: 100,

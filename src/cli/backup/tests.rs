@@ -157,6 +157,7 @@ async fn a_backup_that_nobody_reads_to_its_end_is_none() {
 fn whole() -> Vec<u8> {
     let header = BackupHeader {
         cluster_id: 0,
+        guard: None,
         cluster: "queues".to_owned(),
         replica: ReplicaId(2),
         unix_milliseconds: 7,

@@ -43,7 +43,7 @@ those of the old cluster if one of them still runs. Replicas of two clusters wit
 and lose data.
 
 Run it as the user that will run the replica: only that user can read the directory. A backup has no settings, so start the \
-replicas with the flags for the cluster key, TLS and callers again.
+replicas with the flags for the cluster key, TLS and callers again. If the old cluster had callers, a start without them is refused.
 
 The first start needs all replicas, and compares their backups. If a majority was restored, the rest can have empty \
 directories.
@@ -125,10 +125,7 @@ pub(crate) fn run(arguments: &RestoreArguments) -> io::Result<Exit> {
             writeln!(out, "paused   queues {paused}, until `ftqueue resume --restored`")?;
             // Replicas whose list has a gap wait to be added, and a replaced machine leaves one.
             writeln!(out, "ids      must count from 0 without a gap, here and in --cluster")?;
-            writeln!(
-                out,
-                "keep     the cluster key, TLS and callers: without them, anybody can call"
-            )?;
+            writeln!(out, "keep     the cluster key, TLS and callers: add their flags again")?;
             let in_environment = std::env::var_os("FTQUEUE_CLUSTER").is_some();
             let next = if in_environment { settings_lines } else { serve_line };
             writeln!(out, "next     {}", next(arguments))?;
@@ -159,6 +156,7 @@ fn make(arguments: &RestoreArguments) -> Result<(Summary, usize), NotMade> {
         );
         return Err(NotMade { exit: Exit::Usage, why });
     }
+    let guard = header.guard;
     let (summary, mut queues) =
         match read_all((backup, header), file, &progress, |bodies| restore.store(bodies)) {
             Ok(read) => read,
@@ -170,6 +168,7 @@ fn make(arguments: &RestoreArguments) -> Result<(Summary, usize), NotMade> {
     let owner = Owner { cluster: cluster_name.clone(), replica: ReplicaId(*id) };
     let paused = queues.prepare_restored();
     queues.begin_cluster(1 + ClusterId::from_name(cluster_name).0 % 4_096);
+    guard.map_or(Ok(()), |name| restore.guard(name))?;
     restore.finish(&owner, unix_milliseconds(), &replacement(queues, summary.check))?;
     Ok((summary, paused))
 }
@@ -298,6 +297,7 @@ mod tests {
         let mut header = BackupHeader {
             cluster: "old".to_owned(),
             cluster_id: 0,
+            guard: None,
             replica: ReplicaId(2),
             unix_milliseconds: 7,
             sequence: queues.sequence(),

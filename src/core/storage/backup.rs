@@ -14,7 +14,9 @@ use std::fs::File;
 use std::io::{self, BufReader, Read, Write};
 use std::path::{Path, PathBuf};
 
+use super::disk::{Disk as _, Folder};
 use super::error::{Error, damaged};
+use super::names::GUARDS;
 use super::segment::{Check, check};
 use super::version::{FORMAT, format_for, format_of, is_read, magic};
 use crate::core::messages::entry::MAX_PART;
@@ -43,6 +45,17 @@ pub(crate) struct BackupHeader {
     pub(crate) queues: u64,
     /// How many items, in all queues together.
     pub(crate) items: u64,
+    /// See [`guard_of`]. Only a backup with an id stores it, because earlier releases read no longer header.
+    pub(crate) guard: Option<&'static str>,
+}
+
+/// The file by which a data directory remembers that it keeps callers out. A restore makes it again.
+///
+/// # Errors
+/// If the directory cannot be listed.
+pub(crate) fn guard_of(directory: &Folder) -> io::Result<Option<&'static str>> {
+    let names = directory.list()?;
+    Ok(GUARDS.into_iter().find(|guard| names.iter().any(|name| name == guard)))
 }
 
 impl BackupHeader {
@@ -58,6 +71,9 @@ impl BackupHeader {
         writer.varint(self.items);
         if self.cluster_id != 0 {
             writer.u64(self.cluster_id);
+            if let Some((place, _)) = (0..).zip(GUARDS).find(|(_, it)| Some(*it) == self.guard) {
+                writer.u8(place);
+            }
         }
         bytes
     }
@@ -79,6 +95,14 @@ impl BackupHeader {
             queues: reader.varint()?,
             items: reader.varint()?,
             cluster_id: if reader.is_empty() { 0 } else { reader.u64()? },
+            guard: match reader.is_empty() {
+                true => None,
+                false => Some(
+                    *GUARDS
+                        .get(usize::from(reader.u8()?))
+                        .ok_or(Malformed("its guard is unknown"))?,
+                ),
+            },
         };
         if reader.is_empty() { Ok(header) } else { Err(Malformed("bytes follow the header")) }
     }
@@ -249,6 +273,7 @@ mod tests {
     fn header() -> BackupHeader {
         BackupHeader {
             cluster_id: 0,
+            guard: None,
             cluster: "queues".to_owned(),
             replica: ReplicaId(2),
             unix_milliseconds: 1 << 40,

@@ -43,7 +43,7 @@ mod snapshot;
 mod version;
 
 pub use accept_loss::{Found, Loss, find_loss};
-pub(crate) use backup::{BackupHeader, BackupReader, BackupWriter};
+pub(crate) use backup::{BackupHeader, BackupReader, BackupWriter, guard_of};
 pub(crate) use bodies::BODIES;
 pub use bodies::{BodyFiles, Hold, SpillLimits, Spilling, Tidying};
 pub use compact::{Cut, make_snapshot};

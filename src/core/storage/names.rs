@@ -9,6 +9,8 @@ pub const DISTRUSTED: &str = "not-to-be-trusted";
 /// The files that say that a directory was served with `--callers`, or only with `--tls-client-ca`.
 pub(crate) const SERVED_WITH_CALLERS: &str = "served-with-callers";
 pub(crate) const SERVED_WITH_CLIENT_CA: &str = "served-with-client-ca";
+/// Both, the stronger first. A backup has the place of one.
+pub(super) const GUARDS: [&str; 2] = [SERVED_WITH_CALLERS, SERVED_WITH_CLIENT_CA];
 
 /// Says that the replica can make a new cluster.
 pub(super) const NEW_CLUSTER: &str = "new-cluster";

@@ -58,6 +58,18 @@ impl Restore {
         Ok(restore)
     }
 
+    /// Makes the file that [`super::guard_of`] has found in the backup's directory.
+    ///
+    /// # Errors
+    /// [`Error::Failed`].
+    pub(crate) fn guard(&self, name: &str) -> Result<(), Error> {
+        let mut folder = self.directory.folder();
+        if folder.list().map_err(self.failed("listing"))?.iter().any(|it| it == name) {
+            return Ok(());
+        }
+        folder.create(name).and_then(|()| folder.sync_names()).map_err(self.failed("marking"))
+    }
+
     /// Writes a file of bodies.
     ///
     /// # Errors

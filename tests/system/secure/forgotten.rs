@@ -54,6 +54,29 @@ async fn a_directory_that_had_callers_needs_them_until_a_flag_says_otherwise() {
 }
 
 #[tokio::test]
+async fn a_restored_directory_needs_the_callers_of_its_backup() {
+    let (site, folder) = (Site::new(), tempfile::tempdir().unwrap());
+    let mut old = site.start(1, &[]).await;
+    let files = ["live", "stopped"].map(|name| folder.path().join(name).display().to_string());
+    assert_eq!(site.run(&old, "admin", &["send", "mail", "secret"]).exit, 0);
+    assert_eq!(site.run(&old, "admin", &["backup", &files[0]]).exit, 0);
+    old.kill_all().await;
+    let from = old.replicas[0].data.to_str().unwrap();
+    assert_eq!(run(&["backup", &files[1], "--from", from]).exit, 0);
+
+    for file in &files {
+        let mut new = Cluster::start_some(1, &[]);
+        let data = new.replicas[0].data.to_str().unwrap();
+        let restored = run(&["restore", file, "--id=0", "--cluster-name=next", "--data", data]);
+        assert_eq!(restored.exit, 0, "{restored:?}");
+        let name = ("FTQUEUE_CLUSTER_NAME", "next");
+        is_refused(&mut new, &[name], "was served with --callers").await;
+        restart(&mut new, &site.settings(&[name])).await;
+        assert!(site.run(&new, "admin", &["peek", "mail"]).out.contains("secret"));
+    }
+}
+
+#[tokio::test]
 async fn a_damaged_directory_still_needs_its_callers_after_a_loss_was_accepted() {
     let site = Site::new();
     let mut cluster = site.start(3, &[]).await;

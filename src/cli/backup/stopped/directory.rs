@@ -16,7 +16,7 @@ use crate::model::types::{Member, Stub};
 
 /// A directory on which no replica can start while this exists.
 pub(super) struct Directory {
-    locked: DataDirectory,
+    pub(super) locked: DataDirectory,
     pub(super) owner: Owner,
     /// The last incarnation that ran on it.
     pub(super) member: Member,

@@ -28,7 +28,7 @@ use crate::cli::serve::unix_milliseconds;
 use crate::cli::stop::signals::Signals;
 use crate::core::jobs::queue::Stored;
 use crate::core::panics::Place;
-use crate::core::storage::{BackupHeader, BackupWriter};
+use crate::core::storage::{BackupHeader, BackupWriter, guard_of};
 use crate::model::text::shown;
 use crate::model::types::Seq;
 
@@ -124,6 +124,7 @@ fn write(arguments: &StoppedArguments, out: &mut dyn Write) -> Result<Report, No
         sequence: state.sequence(),
         queues,
         items,
+        guard: guard_of(&source.locked.folder())?,
     };
     let mut backup =
         BackupWriter::begin(BufWriter::with_capacity(64 << 10, out), &header, state.level())?;

@@ -18,7 +18,7 @@ use super::snapshots::yield_to_others;
 use crate::core::jobs::queue::{Queues, body_part};
 use crate::core::messages::entry::{Record, Replay};
 use crate::core::replica::{BodyStatus, Image, Snapshot};
-use crate::core::storage::{BackupHeader, BackupWriter, Folder, Owner, Spilling, scan};
+use crate::core::storage::{BackupHeader, BackupWriter, Folder, Owner, Spilling, guard_of, scan};
 use crate::model::codec::Malformed;
 use crate::model::types::{ReplicaId, Stub};
 
@@ -187,7 +187,9 @@ fn make(source: &Source, replica: &Replica, sequence: u64, to: &Caller) -> Resul
     let mut stored: Vec<Stub> =
         queues.stubs().filter(|stub| queues.bodies().loose(*stub).is_none()).collect();
     stored.sort_unstable();
-    let header = header_of(source, queues);
+    let guard = guard_of(&source.disk)
+        .map_err(|error| Ended::Failed(format!("cannot list the data directory: {error}")))?;
+    let header = header_of(source, queues, guard);
     let mut total = queues.bodies().bytes() + PART_OVERHEAD * stored.len() as u64;
     queues.encode(&mut |part| {
         total += PART_OVERHEAD + part.len() as u64;
@@ -226,7 +228,7 @@ fn make(source: &Source, replica: &Replica, sequence: u64, to: &Caller) -> Resul
     Ok(())
 }
 
-fn header_of(source: &Source, state: &Queues) -> BackupHeader {
+fn header_of(source: &Source, state: &Queues, guard: Option<&'static str>) -> BackupHeader {
     let (queues, items) = state.counts();
     let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     BackupHeader {
@@ -237,6 +239,7 @@ fn header_of(source: &Source, state: &Queues) -> BackupHeader {
         sequence: state.sequence(),
         queues,
         items,
+        guard,
     }
 }
 
