@@ -95,10 +95,10 @@ fn quota(all: &[Reported<'_>]) -> Option<Finding> {
     Some(
         Finding::new(Severity::Warning, "quota", headline, format!("It holds {held} of {most}."))
             .and(refusal(name).map(|what| format!("At 100%, {what}.")))
-            .and((is_in_bytes(name) && percent > 100).then(|| {
-                let prefix = argument(&holding.holder);
-                format!("No quota refuses the follow-ups of its jobs. If it keeps growing, stop its workers with 'ftqueue pause --prefix {prefix}'.")
-            }))
+            .and(
+                (is_in_bytes(name) && percent > 100)
+                    .then_some("Its running jobs can add a little more, and then wait for space."),
+            )
             .and(cure(name))
             .and([format!("To raise the quota, run {}.", set_quota(resource, holding, doubled))])
             .and(others.iter().take(3).map(|it| format!("{it} uses 80% or more of its quota too.")))
