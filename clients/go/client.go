@@ -65,7 +65,7 @@ func (c *Client) Send(ctx context.Context, jobs ...NewJob) (ids []uint64, err er
 	parts := map[string]int{}
 	for len(jobs) > 0 {
 		var part bundle
-		first := jobs[0]
+		first, rest := jobs[0], jobs
 		for len(jobs) > 0 && jobs[0].Queue == first.Queue && jobs[0].Topic == first.Topic && jobs[0].once == first.once && part.add(jobs[0], false) {
 			jobs = jobs[1:]
 		}
@@ -75,12 +75,29 @@ func (c *Client) Send(ctx context.Context, jobs ...NewJob) (ids []uint64, err er
 			parts[first.once]++
 		}
 		stored, err := c.store(ctx, part.batches[0], name)
+		if name != nil && reason(err) == "REQUEST_REUSED" {
+			if earlier, differs := withoutPointerMethods(part.batches[0], rest); differs {
+				stored, err = c.store(ctx, earlier, name)
+			}
+		}
 		if err != nil {
 			return ids, err
 		}
 		ids = append(ids, stored...)
 	}
 	return ids, nil
+}
+
+// withoutPointerMethods encodes the jobs of a batch as a first try can have, whose request the cluster has stored:
+// a client of 0.6.0 could skip each MarshalJSON with a pointer receiver. A repeat stores nothing, so no job gets such a body.
+func withoutPointerMethods(batch api.Batch, jobs []NewJob) (_ api.Batch, differs bool) {
+	batch.Items = slices.Clone(batch.Items)
+	for i, job := range jobs[:len(batch.Items)] {
+		if job.encode(marshal) == nil && !slices.Equal(job.Body, batch.Items[i].Body) {
+			batch.Items[i].Body, differs = job.Body, true
+		}
+	}
+	return batch, differs
 }
 
 // partName is the same in each process and language. It names one of the requests or rows of a send.
