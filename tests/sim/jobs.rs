@@ -116,7 +116,8 @@ pub(crate) fn extras(call: usize, acks: Vec<u64>) -> ReceiveExtras {
     ReceiveExtras { acks, worker: Some(format!("call {call}").into()), ..Default::default() }
 }
 
-/// Takes out of a call what the life cycle of 0.7.0 has changed: keys, cancels of leased jobs, and retries without ids.
+/// Takes out of a call what the life cycle of 0.7.0 has changed: keys, cancels of leased jobs, retries without ids, and
+/// the return of dead letters.
 pub(crate) fn avoid_life_cycle(work: &mut JobOp) {
     let items: Vec<&mut Content> = match work {
         JobOp::Push { items, .. } => items.iter_mut().collect(),
@@ -131,6 +132,9 @@ pub(crate) fn avoid_life_cycle(work: &mut JobOp) {
             return;
         }
         JobOp::Retry { ids, .. } => return *ids = (1..=100).collect(),
+        JobOp::Move { queue, ids, .. } if crate::sqs::WITH_LETTERS.contains(&&**queue) => {
+            return ids.clear();
+        }
         _ => return,
     };
     for item in items {

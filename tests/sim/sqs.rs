@@ -14,6 +14,8 @@ use crate::workers::QUEUES;
 
 /// No worker receives from it, so its items leave only by moves.
 const DEAD: &str = SUBSCRIBERS[2];
+/// The queues that can get dead letters.
+pub(crate) const WITH_LETTERS: [&str; 2] = [DEAD, QUEUES[0]];
 
 pub(crate) struct Sqs {
     random: Random,
@@ -160,7 +162,7 @@ impl Sqs {
         let dead_queue = match queue {
             DEAD => "",
             _ if queue == QUEUES[0] => DEAD,
-            _ => self.random.pick(&[DEAD, QUEUES[0]]),
+            _ => self.random.pick(&WITH_LETTERS),
         };
         let note = self.random.per_mille(700).then(|| self.random.next().to_string().into());
         let annotations = [(self.random.pick(&["owner", "tag"]).into(), note)].into();

@@ -20,14 +20,16 @@ async fn a_signal_from_the_shell_counts_once_and_names_its_sender() {
     admin.save(first().await.sleep(HOUR)).await.unwrap();
 
     for (caller, line, exit, said) in [
+        ("admin", "peek orders", 0, "waits for signal approval until 20"),
+        ("admin", "peek orders", 0, "sleeps until 20"),
+        ("admin", "queues", 0, "2 on signal or sleep"),
         ("ann", "signal orders 1 note -5 --idempotency-key a", 0, "keeps the signal"),
         ("ann", "signal orders 1 note -6 --idempotency-key a", 0, "it was sent before"),
         ("ann", "signal orders o-1 approval", 2, "give a job's id or --key"),
         ("ann", "signal orders --key o-2 approval", 1, "ITEM_NOT_FOUND"),
-        ("admin", "peek orders", 0, "waits for signal approval until 20"),
         ("admin", "peek orders", 0, "unread signal note from ann"),
-        ("admin", "peek orders", 0, "sleeps until 20"),
-        ("admin", "queues", 0, "2 on signal or sleep"),
+        // A deploy can have added that name to its wait, so it runs once.
+        ("admin", "peek orders --id 1", 0, "ready"),
         ("ann", "signal orders --key o-1 approval true", 0, "that ended its wait"),
     ] {
         let ran = site.run(&cluster, caller, &words(line));
@@ -86,8 +88,8 @@ async fn waits_and_handlers_stay_in_a_move_and_stop_an_import() {
         .send_jobs("q", [NewJob::task("ship", json!({})), NewJob::task("ship", json!({}))])
         .await
         .unwrap();
-    client.save(Save::new(take(&client, "q").await.lease, 1).wait_for("go", None)).await.unwrap();
     ok(&cluster, &words("signal q 1 early 7"));
+    client.save(Save::new(take(&client, "q").await.lease, 1).wait_for("go", None)).await.unwrap();
     client.release(&[take(&client, "q").await.lease], Release::failed("no").dead()).await.unwrap();
     has(&ok(&cluster, &words("peek q --id 3")), "handles the death of q, job 2 (failed: no)");
 

@@ -102,9 +102,14 @@ async fn a_subscribers_quota_is_named_when_it_holds_up_a_publisher() {
     push(port, "billing.invoices", 100, json!({}));
     assert!(!said(&["subscriptions"]).contains("quota"));
     said(&["quota", "billing", "--memory", "1KiB"]);
-    push(port, "shop", 2, json!({}));
-    let acks = receive(port, "shop", "w", 1);
-    let commit = json!({ "acks": acks, "pushes": [{ "topic": "paid", "items": [{}] }] });
+    push(port, "shop", 100, json!({}));
+    // The first follow-ups overdraw the quota.
+    let pushes =
+        json!([{ "topic": "paid", "items": vec![json!({ "text": "x".repeat(200) }); 100] }]);
+    let commit = (0..20)
+        .map(|_| json!({ "acks": receive(port, "shop", "w", 1), "pushes": pushes }))
+        .find(|it| port.post("Queues/Commit", &it.to_string()).refusal().starts_with("429"))
+        .expect("an overdraft has a bound");
     wait_for("the notes", || {
         assert_eq!(port.post("Queues/Commit", &commit.to_string()).refusal(), "429 QUEUE_AT_LIMIT");
         let tables = said(&["queues", "shop"]) + &said(&["subscriptions"]);

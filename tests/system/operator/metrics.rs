@@ -215,7 +215,7 @@ async fn short_queues_are_named_for_an_old_dead_or_held_item() {
 #[tokio::test]
 async fn memory_disk_and_bodies_show() {
     /// Nine tenths of a third of the memory.
-    const LIMIT_OF_PUSHES: u64 = 500_000_000 / 3 / 10 * 9;
+    const LIMIT_OF_PUSHES: u64 = 500_000_000 / 3 / 100 * 90;
     let (cluster, addresses) = start(1, &[("FTQUEUE_MEMORY", "500M")]).await;
     until_status(&cluster, "limits that are known", |all| {
         let usage = &all[0]["usage"];

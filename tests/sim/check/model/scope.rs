@@ -26,7 +26,14 @@ impl Model {
             JobOp::Save(_) | JobOp::Signal { .. } => false,
             JobOp::Set { texts, .. } => texts.on_failure.is_empty() && texts.undoes.is_empty(),
             JobOp::SetSchedule { schedule, .. } => is_unchanged(&schedule.item),
-            JobOp::Move { way, .. } => *way == Way::ByTask,
+            // A dead letter that returns keeps the id with which it was sent.
+            JobOp::Move { queue, to, ids, way, .. } => {
+                let home = to.as_deref().and_then(|name| self.find(name));
+                let is_home = |source: &str| home.is_some() && self.find(source) == home;
+                *way == Way::ByTask
+                    && !jobs(queue)
+                        .any(|(id, it)| ids.contains(id) && it.source().is_some_and(is_home))
+            }
             JobOp::Retry { queue, ids } if ids.is_empty() => {
                 jobs(queue).all(|(_, it)| it.state != State::Dead || it.has_failed())
             }
