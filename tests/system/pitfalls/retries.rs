@@ -40,8 +40,12 @@ async fn a_new_dead_letter_queue_tells_of_the_letters_in_the_old_one() {
 async fn failed_with_ids_takes_only_those_that_have_failed() {
     let cluster = with_all_deaths().await;
     for (ids, ready) in [("4 3 2", json!(["letter"])), ("1 3", json!(["failed", "letter"]))] {
-        let out =
-            tells(&cluster, &format!("retry q --failed {ids}"), 0, &["only jobs that have failed"]);
+        let out = tells(
+            &cluster,
+            &format!("retry q --failed {ids}"),
+            0,
+            &["only for jobs that have failed"],
+        );
         assert_eq!(out, "retried 1 job of q\n");
         assert_eq!(bodies(&cluster, "q --state ready"), ready);
     }
