@@ -125,6 +125,7 @@ async fn a_backlog_that_only_a_stale_replica_holds_stops_nobody() {
     site.kill(1).await;
 
     site.settings.push(("FTQUEUE_MEMORY", "67108864"));
+    site.settings.push(crate::cluster::SHORT_START_WAIT);
     // Without replica 1, replica 0 is sure to hear of the backlog before there is a view.
     site.start(2);
     site.start(0);

@@ -156,7 +156,7 @@ async fn commits_into_empty_queues_are_refused_before_the_memory_ends() {
     assert!(site.items_memory() < MEMORY * 35 / 100);
     site.restart_and_wipe_one().await;
     let status = run(&["status", "--endpoints", &endpoints(&site.cluster)]).out;
-    assert!(status.contains("Prefix acme"), "{status}");
+    assert!(status.replace('\n', " ").contains("Prefix acme"), "{status}");
     site.purge("inbox", "ready");
     site.takes_new_jobs().await;
 }
