@@ -84,7 +84,8 @@ async fn a_copy_survives_the_kill_of_its_receiver_and_then_of_its_source() {
         cluster.stop_all().await;
     }
     present.iter().for_each(|id| fill(&cluster, *id, queue_id));
-    present.iter().for_each(|id| cluster.replicas[*id].start_with(&SETTINGS));
+    let without_the_third = [&SETTINGS[..], &[crate::cluster::SHORT_START_WAIT]].concat();
+    present.iter().for_each(|id| cluster.replicas[*id].start_with(&without_the_third));
     for id in present {
         cluster.replicas[id].until(ServingStatus::Serving).await;
         until("a snapshot", || log_of(&cluster, id).1 > 0).await;
