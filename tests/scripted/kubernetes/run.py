@@ -115,10 +115,8 @@ class Story:
         return sorted(re.findall(r"kept-\w+", self.call("peek", "kept", *options)))
 
     def install(self):
-        shell(block("ftqueue certs certs"))
-        run("kubectl", "create", "secret", "generic", "ftqueue-key", "--from-file=certs/cluster.key")
-        run("helm", "install", "ftqueue", os.environ["chart"], "--wait", "--set=image.repository=ftqueue,image.tag=first,cpu=10m",
-            "--set=clusterKeySecret=ftqueue-key,tlsSecret=ftqueue-tls,callersSecret=ftqueue-callers,http.enabled=true")
+        values = "ftqueue,image.tag=first,cpu=10m,http.enabled=true"
+        shell(block("ftqueue certs certs").replace("registry.example.org/ftqueue", values))
         shell(block("/ftqueue status --tls-ca"))
         os.environ.update(FTQUEUE_ENDPOINTS=f"{DOMAIN}:7000", FTQUEUE_TLS_CA="certs/ca.pem", FTQUEUE_TOKEN_FILE="certs/admin.token")
         self.call("send", "kept", "kept-first")
