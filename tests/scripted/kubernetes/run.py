@@ -214,7 +214,7 @@ class Story:
             self.checks.true("each replica has its time", all(it and start - 1 <= it[0] <= time.time() for it in told), told)
             other, oldest = "ftqueue-2-20200101T000000Z.backup", "ftqueue-20200101T000000Z.backup"
             (files / other).touch()
-            (files / oldest).touch()
+            (files / oldest).hardlink_to(files / first)
 
             run("kubectl", "create", "secret", "generic", "wrong", "--from-literal=token=wrong")
             upgrade("backup.keep=2,backup.tokenSecret=wrong")
