@@ -6,8 +6,8 @@ use crate::model::codec::{Malformed, Reader};
 
 /// Names share so many numbers. That bounds the memory of [`Owners`], which no answer has paid for.
 const NUMBERS: u32 = 4_096;
-/// An owner gives way while it has more than this part of all. Otherwise the oldest answer goes, whoever has it. Equal shares
-/// would let callers that are long gone keep most of the table.
+/// An owner with more than a quarter of the bytes is evicted first. Otherwise the oldest answer is. With equal shares, callers that
+/// are long gone would keep most of the table.
 const LARGE: u64 = 4;
 
 /// Stands for a caller or a prefix.

@@ -102,7 +102,7 @@ impl Rules<'_> {
         }
     }
 
-    /// Whether so many bytes reach no line, whoever adds them. Most calls need no more than this.
+    /// Whether any prefix can add `more` bytes and stay below all lines. Most calls need no other check.
     pub(super) fn is_far_from_lines(&self, more: u64) -> bool {
         self.contents.quotas.is_empty() && self.used() + more <= self.limit()
     }
